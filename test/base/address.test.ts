@@ -4,7 +4,7 @@
  */
 import { isIP } from 'node:net'
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { joinAddress, readAddress, splitAddress, writeAddress } from '../../src/base/address.js'
 import { Reader, Writer } from '../../src/base/bytes.js'
 
@@ -53,34 +53,34 @@ describe('address parsing', () => {
     expect(splitAddress(text)).toBeUndefined()
   })
 
-  test('joining and splitting round-trip, with brackets around IPv6 hosts', () => {
+  test('joining and splitting round-trip, with brackets around IPv6 hosts', async () => {
     expect(joinAddress('::1', 7946)).toBe('[::1]:7946')
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(v4, fc.ipV6(), fc.domain()), port, (host, portNumber) => {
         expect(splitAddress(joinAddress(host, portNumber))).toEqual({ host, port: portNumber })
       }),
     )
   })
 
-  test('splitting never throws on arbitrary strings', () => {
-    fc.assert(fc.property(fc.string(), (text) => void splitAddress(text)))
+  test('splitting never throws on arbitrary strings', async () => {
+    await fc.assert(fc.property(fc.string(), (text) => void splitAddress(text)))
   })
 })
 
 describe('address encoding', () => {
-  test('an IPv4 address takes seven bytes and round-trips', () => {
+  test('an IPv4 address takes seven bytes and round-trips', async () => {
     const out = new Writer(32)
     writeAddress(out, '10.1.2.3:258')
     expect([...out.take()]).toEqual([4, 10, 1, 2, 3, 1, 2])
-    fc.assert(
+    await fc.assert(
       fc.property(v4, port, (host, portNumber) => {
         expect(roundTrip(joinAddress(host, portNumber))).toBe(joinAddress(host, portNumber))
       }),
     )
   })
 
-  test('an IPv6 address decodes to the canonical form of RFC 5952', () => {
-    fc.assert(
+  test('an IPv6 address decodes to the canonical form of RFC 5952', async () => {
+    await fc.assert(
       fc.property(v6, port, (host, portNumber) => {
         const decoded = roundTrip(joinAddress(host, portNumber))
         expect(roundTrip(decoded)).toBe(decoded)
@@ -119,8 +119,8 @@ describe('address encoding', () => {
     expect(roundTrip(address)).toBe('')
   })
 
-  test('random bytes either fail to decode or give an address that round-trips', () => {
-    fc.assert(
+  test('random bytes either fail to decode or give an address that round-trips', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 24 }), fc.constantFrom(4, 6, 7), (garbage, family) => {
         const reader = new Reader(Uint8Array.from([family, ...garbage]))
         const address = readAddress(reader)

@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { BoundedMap } from '../../src/base/bounded-map.js'
 
-test('a BoundedMap keeps the most recently added keys, up to its capacity, with their latest values', () => {
-  fc.assert(
+test('a BoundedMap keeps the most recently added keys, up to its capacity, with their latest values', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 4 }), fc.array(fc.nat(7)), (capacity, keys) => {
       const map = new BoundedMap<number, number>(capacity)
       let expectedKeys: number[] = []

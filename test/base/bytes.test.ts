@@ -3,7 +3,7 @@
  * on which the reader may fail but must never throw.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Reader, MAX_VARINT, Writer } from '../../src/base/bytes.js'
 
 const MAX_U48 = 2 ** 48 - 1
@@ -64,8 +64,8 @@ function encodeFields(...fields: Field[]): Uint8Array {
   return out.take()
 }
 
-test('any sequence of fields round-trips and consumes all bytes', () => {
-  fc.assert(
+test('any sequence of fields round-trips and consumes all bytes', async () => {
+  await fc.assert(
     fc.property(fc.array(field, { maxLength: 20 }), (fields) => {
       const reader = new Reader(encodeFields(...fields))
       expect(fields.map((one) => readField(reader, one))).toEqual(fields.map(({ value }) => value))
@@ -74,8 +74,8 @@ test('any sequence of fields round-trips and consumes all bytes', () => {
   )
 })
 
-test('writing a byte and a 48-bit integer in one call equals two separate writes', () => {
-  fc.assert(
+test('writing a byte and a 48-bit integer in one call equals two separate writes', async () => {
+  await fc.assert(
     fc.property(
       fc.nat(255),
       fc.integer({ min: 0, max: MAX_U48 }),
@@ -144,8 +144,8 @@ describe('a varint', () => {
 })
 
 describe('a writer with a size limit', () => {
-  test('never exceeds the limit, and stays full after an overflow', () => {
-    fc.assert(
+  test('never exceeds the limit, and stays full after an overflow', async () => {
+    await fc.assert(
       fc.property(fc.array(field, { maxLength: 30 }), fc.nat(120), (fields, limit) => {
         const out = new Writer(200).reset(limit)
         for (const one of fields) writeField(out, one)
@@ -181,9 +181,9 @@ describe('a writer with a size limit', () => {
     expect(() => out.reset(5)).toThrow('limit is within')
   })
 
-  test('never overwrites a buffer that it has already returned', () => {
+  test('never overwrites a buffer that it has already returned', async () => {
     const message = fc.array(field, { maxLength: 4 })
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(message, { maxLength: 40 }),
         fc.integer({ min: 400, max: 5000 }),
@@ -211,8 +211,8 @@ describe('a writer with a size limit', () => {
 })
 
 describe('a reader', () => {
-  test('never throws on arbitrary input, and returns empty values after a failure', () => {
-    fc.assert(
+  test('never throws on arbitrary input, and returns empty values after a failure', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), fc.array(field), (garbage, fields) => {
         const reader = new Reader(garbage)
         for (const template of fields) {

@@ -3,7 +3,7 @@
  * nothing.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { findClosestName } from '../../src/base/closest-name.js'
 
 const names = ['probePeriod', 'edgePeriod', 'edges', 'relays', 'phiThreshold', 'cluster']
@@ -33,9 +33,9 @@ describe('the nearest name', () => {
   })
 })
 
-test('a name with one letter dropped, doubled or changed is still found', () => {
+test('a name with one letter dropped, doubled or changed is still found', async () => {
   const typo = fc.record({ name: fc.constantFrom(...names), position: fc.nat(), kind: fc.nat(2) })
-  fc.assert(
+  await fc.assert(
     fc.property(typo, ({ name, position, kind }) => {
       const at = position % name.length
       const middle = kind === 0 ? '' : kind === 1 ? name.slice(at, at + 1).repeat(2) : '_'
@@ -44,8 +44,8 @@ test('a name with one letter dropped, doubled or changed is still found', () => 
   )
 })
 
-test('a suggestion differs in length by at most a third of the input, or by one letter', () => {
-  fc.assert(
+test('a suggestion differs in length by at most a third of the input, or by one letter', async () => {
+  await fc.assert(
     fc.property(fc.string(), (input) => {
       const suggestion = findClosestName(input, names)
       if (suggestion === undefined) return

@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { InFlightMap } from '../../src/base/in-flight-map.js'
 
-test('an InFlightMap behaves like a Map under any sequence of changes', () => {
+test('an InFlightMap behaves like a Map under any sequence of changes', async () => {
   const changes = fc.array(fc.tuple(fc.nat(5), fc.option(fc.record({ id: fc.nat() }))))
   const property = fc.property(changes, (steps) => {
     const actual = new InFlightMap<number, object>()
@@ -17,5 +17,5 @@ test('an InFlightMap behaves like a Map under any sequence of changes', () => {
     expect(actual.entries()).toEqual([...expected])
     expect(actual.values()).toEqual([...expected.values()])
   })
-  fc.assert(property, { seed: 1, numRuns: 50 })
+  await fc.assert(property, { seed: 1, numRuns: 50 })
 })

@@ -3,7 +3,7 @@
  * published constants, and agreement with Math.* within the documented error.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { exp, ln, log10 } from '../../src/base/math.js'
 import { sample } from '../harness/soak.js'
 
@@ -68,16 +68,16 @@ describe('agreement with Math.* within the documented error', () => {
   const positive = fc.double({ min: 1e-300, max: 1e300, noNaN: true })
   const nearOne = fc.double({ min: 0.5, max: 2, noNaN: true })
 
-  test('ln, including near 1 where the result approaches zero', () => {
+  test('ln, including near 1 where the result approaches zero', async () => {
     const expectClose = (x: number): void => {
       expect(Math.abs(ln(x) - Math.log(x))).toBeLessThanOrEqual(LN_ERROR * Math.abs(Math.log(x)))
     }
-    fc.assert(fc.property(positive, expectClose), { numRuns: sample(1000, 300) })
-    fc.assert(fc.property(nearOne, expectClose), { numRuns: sample(1000, 300) })
+    await fc.assert(fc.property(positive, expectClose), { numRuns: sample(1000, 300) })
+    await fc.assert(fc.property(nearOne, expectClose), { numRuns: sample(1000, 300) })
   })
 
-  test('log10', () => {
-    fc.assert(
+  test('log10', async () => {
+    await fc.assert(
       fc.property(positive, (x) => {
         const expected = Math.log10(x)
         expect(Math.abs(log10(x) - expected)).toBeLessThanOrEqual(LN_ERROR * Math.abs(expected))
@@ -86,8 +86,8 @@ describe('agreement with Math.* within the documented error', () => {
     )
   })
 
-  test('exp', () => {
-    fc.assert(
+  test('exp', async () => {
+    await fc.assert(
       fc.property(fc.double({ min: -700, max: 700, noNaN: true }), (x) => {
         expect(Math.abs(exp(x) - Math.exp(x))).toBeLessThanOrEqual(EXP_ERROR * Math.exp(x))
       }),
@@ -96,16 +96,16 @@ describe('agreement with Math.* within the documented error', () => {
   })
 })
 
-test('ln and exp undo each other', () => {
-  fc.assert(
+test('ln and exp undo each other', async () => {
+  await fc.assert(
     fc.property(fc.double({ min: -600, max: 600, noNaN: true }), (x) => {
       expect(Math.abs(ln(exp(x)) - x)).toBeLessThanOrEqual(2e-13)
     }),
   )
 })
 
-test('ln and exp are increasing over steps larger than their error', () => {
-  fc.assert(
+test('ln and exp are increasing over steps larger than their error', async () => {
+  await fc.assert(
     fc.property(fc.double({ min: -690, max: 690, noNaN: true }), (x) => {
       expect(exp(x + 1e-9)).toBeGreaterThan(exp(x))
       expect(ln(Math.abs(x) + 1.000001)).toBeGreaterThan(ln(Math.abs(x) + 1))
@@ -132,12 +132,12 @@ test.each([
   expect(exp(x)).toBe(expected)
 })
 
-test('exp of any number is within its error of Math.exp, or of the smallest double', () => {
+test('exp of any number is within its error of Math.exp, or of the smallest double', async () => {
   const anyExponent = fc.oneof(
     fc.double({ noNaN: true }),
     fc.integer({ min: -750_000, max: 715_000 }).map((thousandths) => thousandths / 1000),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(anyExponent, (x) => {
       const expected = Math.exp(x)
       const error = exp(x) === expected ? 0 : Math.abs(exp(x) - expected)

@@ -3,7 +3,7 @@
  * independence of forks, and chi-square tests of uniformity.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { at } from '../../src/base/assert.js'
 import { Random, scramble } from '../../src/base/random.js'
 
@@ -65,8 +65,8 @@ describe('the random generator has fixed outputs', () => {
 })
 
 describe('a forked generator', () => {
-  test("is independent of its parent's position, and does not advance the parent", () => {
-    fc.assert(
+  test("is independent of its parent's position, and does not advance the parent", async () => {
+    await fc.assert(
       fc.property(seeds, fc.string(), fc.nat(50), (seed, purpose, drawn) => {
         const parent = Random.from(seed)
         drawWords(parent, drawn)
@@ -103,8 +103,8 @@ describe('a forked generator', () => {
 })
 
 describe('a random integer', () => {
-  test('lies in [0, below)', () => {
-    fc.assert(
+  test('lies in [0, below)', async () => {
+    await fc.assert(
       fc.property(seeds, fc.integer({ min: 1, max: 4294967296 }), (seed, below) => {
         const drawn = Random.from(seed).int(below)
         expect(Number.isInteger(drawn) && drawn >= 0 && drawn < below).toBe(true)
@@ -124,8 +124,8 @@ describe('a random integer', () => {
   })
 })
 
-test('a random float lies in [from, to)', () => {
-  fc.assert(
+test('a random float lies in [from, to)', async () => {
+  await fc.assert(
     fc.property(seeds, fc.integer({ min: -1e6, max: 1e6 }), fc.nat(1e6), (seed, from, span) => {
       const drawn = Random.from(seed).between(from, from + span + 1)
       expect(drawn >= from && drawn < from + span + 1).toBe(true)
@@ -134,8 +134,8 @@ test('a random float lies in [from, to)', () => {
 })
 
 describe('a shuffle', () => {
-  test('keeps every element', () => {
-    fc.assert(
+  test('keeps every element', async () => {
+    await fc.assert(
       fc.property(seeds, fc.array(fc.nat(20)), (seed, list) => {
         const shuffled = [...list]
         Random.from(seed).shuffle(shuffled)
@@ -158,8 +158,8 @@ describe('a shuffle', () => {
 })
 
 describe('a sample', () => {
-  test('contains the requested number of distinct elements, up to the list length', () => {
-    fc.assert(
+  test('contains the requested number of distinct elements, up to the list length', async () => {
+    await fc.assert(
       fc.property(seeds, fc.uniqueArray(fc.nat()), fc.nat(12), (seed, list, count) => {
         const sample = Random.from(seed).sample(list, count)
         expect(sample).toHaveLength(Math.min(count, list.length))
@@ -182,8 +182,8 @@ describe('a sample', () => {
   })
 })
 
-test('picking returns an element of the list, and throws on an empty list', () => {
-  fc.assert(
+test('picking returns an element of the list, and throws on an empty list', async () => {
+  await fc.assert(
     fc.property(seeds, fc.array(fc.nat(), { minLength: 1 }), (seed, list) => {
       expect(list).toContain(Random.from(seed).pick(list))
     }),

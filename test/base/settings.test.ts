@@ -3,7 +3,7 @@
  * flag and variable names, and that validation never throws.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   environmentName,
   flagName,
@@ -145,9 +145,9 @@ test('undefined counts as not set, and names inherited from Object are unknown s
   expect(resolveSettings(declarations, inherited).problems).toHaveLength(2)
 })
 
-test('validation of arbitrary input never throws and always yields valid values', () => {
+test('validation of arbitrary input never throws and always yields valid values', async () => {
   const key = fc.oneof(fc.constantFrom(...Object.keys(declarations)), fc.string())
-  fc.assert(
+  await fc.assert(
     fc.property(fc.dictionary(key, fc.jsonValue()), (input) => {
       const { values, problems } = resolveSettings(declarations, input)
       expect(values.probePeriod >= 50 && values.probePeriod <= 60000).toBe(true)

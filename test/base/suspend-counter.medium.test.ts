@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { SuspendCounter } from '../../src/base/suspend-counter.js'
 
 const MONTH_MS = 30 * 24 * 3_600_000
@@ -31,7 +31,7 @@ const resolutions = fc.constantFrom(10, 1000)
 const duration = fc.oneof(fc.nat(30), fc.nat(3000), fc.nat(MONTH_MS))
 const wallStep = fc.tuple(duration, fc.constantFrom(-1, 1)).map(([size, sign]) => size * sign)
 
-test('the count never decreases, and its error does not grow with the number of suspends', () => {
+test('the count never decreases, and its error does not grow with the number of suspends', async () => {
   const step = fc.oneof(
     fc.record({ field: fc.constantFrom('monotonic' as const, 'suspended' as const), by: duration }),
     fc.record({ field: fc.constant('wallSteps' as const), by: wallStep }),
@@ -53,10 +53,10 @@ test('the count never decreases, and its error does not grow with the number of 
     expect(Math.max(...errors)).toBeLessThanOrEqual(resolution)
     expect(Math.min(...errors)).toBeGreaterThanOrEqual(-2 * resolution - 20)
   })
-  fc.assert(property, { seed: 1, numRuns: 50 })
+  await fc.assert(property, { seed: 1, numRuns: 50 })
 })
 
-test('steps of the wall clock alone count as no time at all', () => {
+test('steps of the wall clock alone count as no time at all', async () => {
   const steps = fc.array(fc.tuple(duration, wallStep))
   const property = fc.property(resolutions, fc.nat(), steps, (resolution, bootedAgoMs, all) => {
     const { host, count } = createHost(resolution, bootedAgoMs)
@@ -66,10 +66,10 @@ test('steps of the wall clock alone count as no time at all', () => {
       expect(count()).toBe(0)
     }
   })
-  fc.assert(property, { seed: 1 })
+  await fc.assert(property, { seed: 1 })
 })
 
-test('a suspend counts in full, even if the wall clock is set before the next reading', () => {
+test('a suspend counts in full, even if the wall clock is set before the next reading', async () => {
   const steps = fc.array(fc.tuple(duration, duration, wallStep))
   const property = fc.property(resolutions, fc.nat(), steps, (resolution, bootedAgoMs, all) => {
     const { host, count } = createHost(resolution, bootedAgoMs)
@@ -82,7 +82,7 @@ test('a suspend counts in full, even if the wall clock is set before the next re
       expect(host.suspended - count()).toBeLessThanOrEqual(2 * resolution)
     }
   })
-  fc.assert(property, { seed: 1 })
+  await fc.assert(property, { seed: 1 })
 })
 
 test('a suspend counts if it begins between the readings of the wall clock and the uptime', () => {
@@ -103,7 +103,7 @@ test.each([MONTH_MS, -MONTH_MS])('an uptime that jumps by %d ms counts as no sus
   expect(count()).toBe(5000)
 })
 
-test('a change of the source counts as no more than the wall clock steps with it', () => {
+test('a change of the source counts as no more than the wall clock steps with it', async () => {
   // Smaller steps add up until they are noticed.
   const noticedStep = wallStep.filter((stepMs) => Math.abs(stepMs) >= 10)
   const steps = fc.array(fc.tuple(duration, noticedStep))
@@ -120,7 +120,7 @@ test('a change of the source counts as no more than the wall clock steps with it
       expect(count() - before).toBeLessThanOrEqual(Math.max(0, stepMs))
     }
   })
-  fc.assert(property, { seed: 1 })
+  await fc.assert(property, { seed: 1 })
 })
 
 test('a suspend counts if the source changes with it, in either direction', () => {

@@ -1,6 +1,6 @@
 /** Compares the project's UTF-8 codec with TextEncoder and with TextDecoder in fatal mode. */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { encodeUtf8, readUtf8, utf8Length, writeUtf8 } from '../../src/base/utf8.js'
 import { sample } from '../harness/soak.js'
 import { anyCharacter } from '../harness/any-character.js'
@@ -32,8 +32,8 @@ function decodeWithTextDecoder(bytes: Uint8Array): string | undefined {
 }
 
 describe('UTF-8 encoding', () => {
-  test('gives the bytes of TextEncoder, U+FFFD for lone surrogates too', () => {
-    fc.assert(
+  test('gives the bytes of TextEncoder, U+FFFD for lone surrogates too', async () => {
+    await fc.assert(
       fc.property(anyText, (text) => {
         const expected = encoder.encode(text)
         expect(utf8Length(text)).toBe(expected.length)
@@ -56,8 +56,8 @@ describe('UTF-8 encoding', () => {
 })
 
 describe('UTF-8 decoding', () => {
-  test('agrees with a fatal TextDecoder on any bytes', () => {
-    fc.assert(
+  test('agrees with a fatal TextDecoder on any bytes', async () => {
+    await fc.assert(
       fc.property(anyBytes, (bytes) => {
         expect(readUtf8(bytes)).toBe(decodeWithTextDecoder(bytes))
       }),
@@ -124,8 +124,8 @@ test('decoding a long string with scattered non-ASCII characters takes linear ti
   expect(byteReads).toBeLessThan(5 * text.length)
 })
 
-test('any well-formed string round-trips', () => {
-  fc.assert(
+test('any well-formed string round-trips', async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: anyCharacter }), (text) => {
       expect(readUtf8(encodeUtf8(text))).toBe(text)
     }),

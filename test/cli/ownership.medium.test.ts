@@ -3,7 +3,7 @@
  * changes, and each table is compared with shares that this file computes from replica sets.
  */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import * as v from 'valibot'
 import { findIdealShares } from '../../simulations/swarm/ring/checkers/imbalance.js'
 import { assertDefined } from '../../src/base/assert.js'
@@ -236,7 +236,7 @@ function toChange(step: Step, { members, epoch }: RingRecord): RingChange {
   return kind === 'drop' ? { kind, name } : { kind, name, replication }
 }
 
-test('all tables and dry runs show the ownership that replica sets give, and a rebalance improves it as promised', () => {
+test('all tables and dry runs show the ownership that replica sets give, and a rebalance improves it as promised', async () => {
   const applied = new Set<string>()
   const apply = (before: EncodedRecord, change: RingChange): EncodedRecord => {
     const result = planChanges(before, [change])
@@ -259,7 +259,7 @@ test('all tables and dry runs show the ownership that replica sets give, and a r
   }
   const anyLayout = fc.array(anyLocation, { minLength: 3, maxLength: 9, size: 'max' })
   const anySteps = fc.array(anyStep, { minLength: 3, maxLength: 6 })
-  fc.assert(
+  await fc.assert(
     fc.property(anyLayout, anySteps, (locations, steps) => {
       let ring = createFirstRecord(
         locations.map((location, i) => createNode(i + 1, location)),

@@ -3,7 +3,7 @@
  * agent that can serve the request.
  */
 import { expect, jest, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { API_METADATA_KEY } from '../../src/base/metadata-keys.js'
 import { HOST_ID_HEADER } from '../../src/client/identity-headers.js'
 import { Client } from '../../src/client/index.js'
@@ -115,7 +115,7 @@ test('a request succeeds if any known agent can serve it, and a write is applied
     healthyIndex: fc.nat(3),
   })
   await fc.assert(
-    fc.asyncProperty(fc.array(round, { minLength: 1, maxLength: 6 }), async (rounds) => {
+    fc.property(fc.array(round, { minLength: 1, maxLength: 6 }), async (rounds) => {
       const stubs = new StubCluster()
       stubs.behaviours = Array.from({ length: 4 }, () => 'is healthy')
       const client = new Client({ agents: '127.0.0.1:1', fetch: stubs.fetch })

@@ -1,12 +1,12 @@
 import { expect, jest, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { abortableSleep } from '../../src/client/when-aborted.js'
 import { withFakeTimers } from '../harness/fake-timers.js'
 import { anyCount } from '../harness/spans.js'
 
 test('a sleep lasts as long as requested, also beyond the longest delay of a timer', () =>
   withFakeTimers(async () => {
-    for (const millis of fc.sample(anyCount, { seed: 1, numRuns: 100 })) {
+    for (const millis of await fc.sample(anyCount, { seed: 1, numRuns: 100 })) {
       const startedAt = Date.now()
       const sleep = abortableSleep(millis, undefined)
       jest.runAllTimers()

@@ -1,7 +1,7 @@
 /** Tests that calls which the client merges into one request behave as if each were sent alone. */
 import { expect, test } from '@jest/globals'
 import { setImmediate as nextTick } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { errorResponse } from '../../src/agent/api/error-response.js'
 import { HttpResponse } from '../../src/agent/api/http-response.js'
 import { assertDefined } from '../../src/base/assert.js'
@@ -89,7 +89,7 @@ const arbitraryWrite = fc.record({
 
 test('concurrent writes have the same outcomes and effects as sequential ones', async () => {
   const writes = fc.array(arbitraryWrite, { minLength: 10, maxLength: 20 })
-  const property = fc.asyncProperty(writes, fc.boolean(), async (calls, knowsMergedWrites) => {
+  const property = fc.property(writes, fc.boolean(), async (calls, knowsMergedWrites) => {
     const sequential = new StubAgents()
     const concurrent = new StubAgents()
     concurrent.knowsMergedWrites = knowsMergedWrites

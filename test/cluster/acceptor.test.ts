@@ -3,7 +3,7 @@
  * hold.
  */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Bug, assertDefined } from '../../src/base/assert.js'
 import { assertTransition, RingAcceptor } from '../../src/cluster/changes/paxos/ring-acceptor.js'
 import { StaleDiskCheck } from '../../src/cluster/changes/stale-disks/stale-disk-check.js'
@@ -124,7 +124,7 @@ test('after a disk stall, each proposer gets only the reply to its latest reques
   ])
 })
 
-test('no sequence of messages trips an assertion of the acceptor, whatever vote it restored', () => {
+test('no sequence of messages trips an assertion of the acceptor, whatever vote it restored', async () => {
   const ballots = fc.record({
     round: fc.nat(3),
     proposer: fc.constantFrom(hostIdFor('n1'), hostIdFor('n2')),
@@ -157,7 +157,7 @@ test('no sequence of messages trips an assertion of the acceptor, whatever vote 
     }
     expect(acceptor.persistedVoteCount).toBeGreaterThanOrEqual(vote.voteCount)
   })
-  fc.assert(property, { seed: 1, numRuns: 200 })
+  await fc.assert(property, { seed: 1, numRuns: 200 })
 })
 
 test.each([

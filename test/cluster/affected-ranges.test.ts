@@ -3,7 +3,7 @@
  * of every range before and after the movement.
  */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { at, assertDefined } from '../../src/base/assert.js'
 import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
@@ -176,7 +176,7 @@ function groupReplicas(placement: Placement, end: Token): Map<string, string[]> 
   return groups
 }
 
-test('the affected replicas of a movement match a range-by-range comparison of replicas', () => {
+test('the affected replicas of a movement match a range-by-range comparison of replicas', async () => {
   const property = fc.property(anyCase, (testCase) => {
     const { targets, participants, oldGroups, newGroups } = getAffectedReplicas(
       testCase.record,
@@ -192,5 +192,5 @@ test('the affected replicas of a movement match a range-by-range comparison of r
     ]
     expect(participants).toEqual([...new Set(all)].sort())
   })
-  fc.assert(property, { numRuns: sample(20_000, 150) })
+  await fc.assert(property, { numRuns: sample(20_000, 150) })
 })

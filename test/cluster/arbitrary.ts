@@ -2,7 +2,7 @@
  * fast-check generators for every ring record, change request and ring consensus message that a
  * node can produce.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import {
   createChangeRequest,

@@ -4,7 +4,7 @@
  * throwing.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { assertDefined } from '../../src/base/assert.js'
 import {
   restoreRing,
@@ -26,8 +26,8 @@ import { sample } from '../harness/soak.js'
 import { bootstrapRing, hostIdFor } from './fixture.js'
 
 describe('ring record encoding', () => {
-  test('round-trips, with the same digest', () => {
-    fc.assert(
+  test('round-trips, with the same digest', async () => {
+    await fc.assert(
       fc.property(record, (original) => {
         const encoded = assertDefined(encodeRecord(original), 'a record that fits')
         expect(decodeRecord(encoded.bytes)).toEqual(encoded)
@@ -50,8 +50,8 @@ describe('ring record encoding', () => {
     expect(decodeRecord(bytes) === decoded).toBe(false)
   })
 
-  test('is canonical: any bytes that decode re-encode to the same bytes', () => {
-    fc.assert(
+  test('is canonical: any bytes that decode re-encode to the same bytes', async () => {
+    await fc.assert(
       fc.property(record, fc.nat(), fc.nat(255), (original, offset, byte) => {
         const bytes = assertDefined(encodeRecord(original), 'a record that fits').bytes.slice()
         bytes[offset % bytes.length] = byte
@@ -62,8 +62,8 @@ describe('ring record encoding', () => {
     )
   })
 
-  test('rejects truncated input and trailing bytes', () => {
-    fc.assert(
+  test('rejects truncated input and trailing bytes', async () => {
+    await fc.assert(
       fc.property(record, fc.nat(), (original, offset) => {
         const { bytes } = assertDefined(encodeRecord(original), 'a record that fits')
         expect(decodeRecord(bytes.slice(0, offset % bytes.length))).toBeUndefined()
@@ -72,8 +72,8 @@ describe('ring record encoding', () => {
     )
   })
 
-  test('rejects a record whose members are not sorted', () => {
-    fc.assert(
+  test('rejects a record whose members are not sorted', async () => {
+    await fc.assert(
       fc.property(record, (original) => {
         fc.pre(original.members.length > 1)
         const reversed = { ...original, members: [...original.members].reverse() }
@@ -84,8 +84,8 @@ describe('ring record encoding', () => {
   })
 })
 
-test('change requests round-trip, including their IDs', () => {
-  fc.assert(
+test('change requests round-trip, including their IDs', async () => {
+  await fc.assert(
     fc.property(fc.array(changeRequest, { maxLength: 5 }), (original) => {
       expect(decodeChangeRequests(encodeChangeRequests(original))).toEqual(original)
     }),
@@ -93,8 +93,8 @@ test('change requests round-trip, including their IDs', () => {
 })
 
 describe('ring consensus message encoding', () => {
-  test('round-trips', () => {
-    fc.assert(
+  test('round-trips', async () => {
+    await fc.assert(
       fc.property(message, (original) => {
         const bytes = assertDefined(encodeRingMessage(original), 'a message that fits')
         expect(decodeRingMessage(bytes)).toEqual(original)
@@ -118,8 +118,8 @@ describe('ring consensus message encoding', () => {
     }
   })
 
-  test('is recognized as a ring message and rejected by the gossip decoder', () => {
-    fc.assert(
+  test('is recognized as a ring message and rejected by the gossip decoder', async () => {
+    await fc.assert(
       fc.property(message, (original) => {
         const bytes = assertDefined(encodeRingMessage(original), 'a message that fits')
         expect(isRingMessage(bytes)).toBe(true)
@@ -131,8 +131,8 @@ describe('ring consensus message encoding', () => {
     )
   })
 
-  test('does not throw when decoding a truncated or corrupted message', () => {
-    fc.assert(
+  test('does not throw when decoding a truncated or corrupted message', async () => {
+    await fc.assert(
       fc.property(message, fc.nat(), fc.nat(255), (original, offset, byte) => {
         const bytes = assertDefined(encodeRingMessage(original), 'a message that fits').slice()
         expect(decodeRingMessage(bytes.slice(0, offset % bytes.length))).toBeUndefined()

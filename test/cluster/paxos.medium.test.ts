@@ -4,7 +4,7 @@
  * Paxos Made Simple, P2), and never one that a majority objected to throughout.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
 import type {
@@ -247,9 +247,9 @@ describe('a Paxos ballot', () => {
     expect(seeds.find((seed) => runRandomSchedule(seed, false).chosen.size > 1)).toBeDefined()
   })
 
-  test('is totally ordered by round and proposer', () => {
+  test('is totally ordered by round and proposer', async () => {
     const ballot = fc.record({ round: fc.nat(5), proposer: fc.constantFrom('a', 'b', 'c') })
-    fc.assert(
+    await fc.assert(
       fc.property(ballot, ballot, (a: Ballot, b: Ballot) => {
         const same = a.round === b.round && a.proposer === b.proposer
         expect(Number(isHigherBallot(a, b)) + Number(isHigherBallot(b, a)) + Number(same)).toBe(1)

@@ -3,7 +3,7 @@
  * delaying them.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { assertDefined } from '../../src/base/assert.js'
 import { createChangeRequest } from '../../src/cluster/change-request.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
@@ -345,7 +345,7 @@ test('if two agents request different values for a setting, the later request wi
   }
 })
 
-test('the plan does not depend on the order of the change requests', () => {
+test('the plan does not depend on the order of the change requests', async () => {
   const changes = [
     join('n4'),
     join('n5'),
@@ -354,7 +354,7 @@ test('the plan does not depend on the order of the change requests', () => {
   ] as const
   const requests = changes.map((change, i) => createChangeRequest(hostIdFor('n2'), 2, i, change))
   const expected = computePlan(ringWithKeyspace, { ...EMPTY_PLANNER_INPUTS, requests })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.shuffledSubarray(requests, { minLength: requests.length }), (shuffled) => {
       expect(
         computePlan(ringWithKeyspace, { ...EMPTY_PLANNER_INPUTS, requests: shuffled }),

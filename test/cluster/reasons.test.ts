@@ -1,6 +1,6 @@
 /** How ring records store their reasons, and how the sentences of levels 1 to 4 are read. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { assertDefined } from '../../src/base/assert.js'
 import { utf8Length } from '../../src/base/utf8.js'
 import { decodeReason, encodeReason, type PlanReason } from '../../src/cluster/record/reason.js'
@@ -39,14 +39,14 @@ test('the sentences in a stored level 4 record are displayed as they are', () =>
   ])
 })
 
-test('an encoded reason fits into a record, whatever its names contain', () => {
+test('an encoded reason fits into a record, whatever its names contain', async () => {
   const name = fc.string({
     unit: fc.constantFrom('a', '"', '\u0001', '\u20ac'),
     maxLength: 300,
     size: 'max',
   })
   const names = fc.array(name, { maxLength: 12 })
-  fc.assert(
+  await fc.assert(
     fc.property(names, name, (nodes, by) => {
       const reason: PlanReason = {
         code: 'move.completed',

@@ -1,6 +1,6 @@
 /** Tests deltas between ring records: they rebuild exactly their target, or nothing. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { assertDefined } from '../../src/base/assert.js'
 import { decodeBytes, encodeToBytes } from '../../src/base/codec.js'
 import { Random } from '../../src/base/random.js'
@@ -33,15 +33,15 @@ function encodeDelta(delta: RecordDelta): Uint8Array {
 test.each([
   ['any two records', fc.tuple(recordBytes, recordBytes)],
   ['byte strings with repeated and reordered parts', relatedBytes],
-])('the delta of %s rebuilds the second from the first', (_, pairs) => {
+])('the delta of %s rebuilds the second from the first', async (_, pairs) => {
   const property = fc.property(pairs, ([base, target]) => {
     const received = decodeBytes(RecordDelta, encodeDelta(computeDelta(base, target)))
     expect(received && applyDelta(base, received)).toEqual(target)
   })
-  fc.assert(property, OPTIONS)
+  await fc.assert(property, OPTIONS)
 })
 
-test('a corrupt delta, or one applied to another base, gives its exact target or nothing', () => {
+test('a corrupt delta, or one applied to another base, gives its exact target or nothing', async () => {
   const corruption = fc.record({ index: fc.nat(), mask: fc.nat(255), isOtherBase: fc.boolean() })
   const property = fc.property(relatedBytes, corruption, ([base, target], fault) => {
     const bytes = encodeDelta(computeDelta(base, target))
@@ -51,7 +51,7 @@ test('a corrupt delta, or one applied to another base, gives its exact target or
     const result = delta && applyDelta(fault.isOtherBase ? base.toReversed() : base, delta)
     expect([undefined, target]).toContainEqual(result)
   })
-  fc.assert(property, { ...OPTIONS, numRuns: 300 })
+  await fc.assert(property, { ...OPTIONS, numRuns: 300 })
 })
 
 test('a delta is rejected if it reads beyond its base or exceeds the size limit of a record', () => {

@@ -4,7 +4,7 @@
  * already.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { assertDefined } from '../../src/base/assert.js'
 import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.js'
 import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
@@ -110,7 +110,7 @@ const anyReplication = fc.oneof(
     .map((replicas) => networkTopologyStrategy(replicas)),
 )
 
-test('after any replication change, every read quorum sees a write acknowledged at the same consistency level', () => {
+test('after any replication change, every read quorum sees a write acknowledged at the same consistency level', async () => {
   const names = ['n1@dc1/r', 'n2@dc2/r', 'n3@dc1/r', 'n4@dc2/r', 'n5@dc1/r', 'n6@dc2/r']
   const twoDatacenterRing = createFirstRecord(
     names.map((name) => createJoiningNode(name, 1)),
@@ -146,7 +146,7 @@ test('after any replication change, every read quorum sees a write acknowledged 
           }
     }
   })
-  fc.assert(property, { numRuns: sample(60, 25) })
+  await fc.assert(property, { numRuns: sample(60, 25) })
 })
 
 test('changing from SimpleStrategy 3 to dc1=2, dc2=1 refills all ranges', () => {

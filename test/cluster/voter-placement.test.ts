@@ -2,7 +2,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { encodeRecord } from '../../src/cluster/record/record-codec.js'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { previewChange } from '../../src/cluster/changes/preview/preview.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { EMPTY_PLANNER_INPUTS, withDownMembers } from '../../src/cluster/plan/plan.js'
@@ -69,8 +69,8 @@ describe('placeVoters', () => {
       })
     })
 
-  test('with three or more datacenters that are up, the loss of any one leaves a majority', () => {
-    fc.assert(
+  test('with three or more datacenters that are up, the loss of any one leaves a majority', async () => {
+    await fc.assert(
       fc.property(placements, (request) => {
         fc.pre(new Set(request.candidates.map(({ dc }) => dc)).size >= 3)
         const voters = placeVoters({ ...request, isDown: () => false })
@@ -79,8 +79,8 @@ describe('placeVoters', () => {
     )
   })
 
-  test('a new set of voters has a live majority, and adds no member that is down', () => {
-    fc.assert(
+  test('a new set of voters has a live majority, and adds no member that is down', async () => {
+    await fc.assert(
       fc.property(placements, ({ down, ...request }) => {
         const voters = placeVoters({ ...request, isDown: (hostId) => down.includes(hostId) })
         fc.pre(voters !== request.incumbents)
@@ -91,8 +91,8 @@ describe('placeVoters', () => {
     )
   })
 
-  test('voters that were placed with all members up stay, whichever members go down', () => {
-    fc.assert(
+  test('voters that were placed with all members up stay, whichever members go down', async () => {
+    await fc.assert(
       fc.property(placements, ({ down, ...request }) => {
         const incumbents = placeVoters({ ...request, isDown: () => false })
         const isDown = (hostId: string): boolean => down.includes(hostId)

@@ -2,7 +2,7 @@
  * Generates corrupt input for fuzzing: truncated, overwritten with overflowing lengths, or with a
  * slice repeated many times.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 /**
  * Lengths around 31, 32 and 53 bits and some overlong encodings, both as varints and as fixed-width

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { readdirSync, readFileSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { decoders } from './decoders.js'
 import { instrumentReader, checkResourceLimits } from './resource-limits.js'
 import { corrupted } from './corruption.js'
@@ -18,8 +18,8 @@ beforeAll(() => {
 })
 afterAll(() => restoreReader())
 
-test.each(decoders)('$name', ({ bytes, read }) => {
-  fc.assert(
+test.each(decoders)('$name', async ({ bytes, read }) => {
+  await fc.assert(
     fc.property(corrupted(bytes), (input) => checkResourceLimits(read, input)),
     { numRuns },
   )

@@ -3,10 +3,10 @@
  * written can be read.
  */
 import { test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { formats } from './formats.js'
 import { sample } from '../harness/soak.js'
 
-test.each(formats)('$name', ({ property }) => {
-  fc.assert(property, { numRuns: sample(500, 2), endOnFailure: true })
+test.each(formats)('$name', async ({ property }) => {
+  await fc.assert(property, { numRuns: sample(500, 2), endOnFailure: true })
 })

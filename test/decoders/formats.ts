@@ -1,7 +1,7 @@
 /**
  * Lists every binary format that has size limits, with its encoder, decoder and value generator.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   encodeRpcHandshake,
   decodeRpcHandshake,
@@ -51,7 +51,7 @@ export interface Format {
   /** Frozen: the fixtures in test/released/ refer to a format by this name. */
   readonly name: string
   /** Property that grows a random field of a random value and checks the round trip. */
-  readonly property: fc.IProperty<[unknown, number]>
+  readonly property: fc.Property<[unknown, number]>
   /** Draws a value and encodes it. The result is empty if the encoder rejects the value. */
   readonly encoded: fc.Arbitrary<Uint8Array | null | undefined>
   readonly decode: (bytes: Uint8Array) => unknown

@@ -3,7 +3,7 @@
  * order.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import * as text from '../../examples/rooms/text.js'
 
 const { applyChange, computeChange, isChange, transform, transformAll, transformCaret } = text
@@ -31,8 +31,8 @@ const twoChanges = anyText.chain((base) =>
 )
 
 describe('two concurrent edits', () => {
-  test('converge in either order', () => {
-    fc.assert(
+  test('converge in either order', async () => {
+    await fc.assert(
       fc.property(twoChanges, ([base, a, b]) => {
         const [afterB, afterA] = transform(a, b)
         expect(applyChange(applyChange(base, b), afterB)).toBe(
@@ -42,8 +42,8 @@ describe('two concurrent edits', () => {
     )
   })
 
-  test('preserve all inserted text', () => {
-    fc.assert(
+  test('preserve all inserted text', async () => {
+    await fc.assert(
       fc.property(twoChanges, ([base, a, b]) => {
         const listInsertions = (change: text.Change): string[] =>
           change.filter((step) => typeof step === 'string')
@@ -63,13 +63,13 @@ describe('two concurrent edits', () => {
   })
 })
 
-test('an edit transformed against a sequence of edits converges', () => {
+test('an edit transformed against a sequence of edits converges', async () => {
   const editAndSequence = anyText.chain((base) => {
     const withNextEdit = (change: text.Change) =>
       fc.tuple(fc.constant(change), anyChange(applyChange(base, change)))
     return fc.tuple(fc.constant(base), anyChange(base), anyChange(base).chain(withNextEdit))
   })
-  fc.assert(
+  await fc.assert(
     fc.property(editAndSequence, ([base, change, others]) => {
       const [transformed, transformedOthers] = transformAll(change, others)
       const applyAll = (from: string, changes: readonly text.Change[]): string =>
@@ -81,8 +81,8 @@ test('an edit transformed against a sequence of edits converges', () => {
   )
 })
 
-test('a computed diff reproduces the new text and splits no surrogate pair', () => {
-  fc.assert(
+test('a computed diff reproduces the new text and splits no surrogate pair', async () => {
+  await fc.assert(
     fc.property(anyText, anyText, (before, after) => {
       const change = computeChange(before, after)
       expect(applyChange(before, change)).toBe(after)

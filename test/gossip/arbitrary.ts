@@ -1,5 +1,5 @@
 /** fast-check generators for every valid gossip rumor and message, and an encoder for them. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { fromReleasedPhi } from '../../src/gossip/accusation.js'
 import { Writer } from '../../src/base/bytes.js'
 import {

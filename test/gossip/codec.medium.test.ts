@@ -4,7 +4,7 @@
  * get past the header.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Reader, Writer } from '../../src/base/bytes.js'
 import { WIRE_NUMBER_LIMIT, readRumor, writeRumor } from '../../src/gossip/wire/member-update.js'
 import { fnv1a, decodeGossipMessage, SECTION, WIRE_VERSION } from '../../src/gossip/wire/codec.js'
@@ -47,8 +47,8 @@ function encodePingWithSection(number: number, ...content: number[]): Uint8Array
 }
 
 describe('gossip codec round trip', () => {
-  test('preserves every message, with any combination of sections', () => {
-    fc.assert(
+  test('preserves every message, with any combination of sections', async () => {
+    await fc.assert(
       fc.property(message, (sent) => {
         expect(decodeGossipMessage(encodeMessage(sent), MAX_MESSAGE_BYTES)).toEqual(sent)
       }),
@@ -56,8 +56,8 @@ describe('gossip codec round trip', () => {
     )
   })
 
-  test('preserves every rumor and consumes all its bytes', () => {
-    fc.assert(
+  test('preserves every rumor and consumes all its bytes', async () => {
+    await fc.assert(
       fc.property(rumor, (sentRumor) => {
         const out = new Writer(1024)
         writeRumor(out, sentRumor)
@@ -69,8 +69,8 @@ describe('gossip codec round trip', () => {
     )
   })
 
-  test('reuses the cached object for an identity that is already known', () => {
-    fc.assert(
+  test('reuses the cached object for an identity that is already known', async () => {
+    await fc.assert(
       fc.property(message, (sent) => {
         const known = new Map<number, Identity>()
         for (const sentRumor of sent.rumors) {
@@ -113,9 +113,9 @@ describe('gossip codec round trip', () => {
 })
 
 describe('decoding corrupt input never throws', () => {
-  test('on random bytes, with and without a valid version', () => {
+  test('on random bytes, with and without a valid version', async () => {
     const first = fc.constantFrom(WIRE_VERSION, WIRE_VERSION - 1)
-    fc.assert(
+    await fc.assert(
       fc.property(first, fc.nat(0x1f), fc.uint8Array({ maxLength: 200 }), (version, kind, rest) => {
         decodeGossipMessage(rest, MAX_MESSAGE_BYTES)
         decodeGossipMessage(Uint8Array.from([version, kind, ...rest]), MAX_MESSAGE_BYTES)
@@ -124,8 +124,8 @@ describe('decoding corrupt input never throws', () => {
     )
   })
 
-  test('on truncated messages', () => {
-    fc.assert(
+  test('on truncated messages', async () => {
+    await fc.assert(
       fc.property(message, (sent) => {
         const bytes = encodeMessage(sent)
         const step = Math.max(1, Math.floor(bytes.length / 60))
@@ -140,9 +140,9 @@ describe('decoding corrupt input never throws', () => {
     )
   })
 
-  test('on messages with flipped bits', () => {
+  test('on messages with flipped bits', async () => {
     const flips = fc.array(fc.nat(), { minLength: 1, maxLength: 6 })
-    fc.assert(
+    await fc.assert(
       fc.property(message, flips, (sent, positions) => {
         const bytes = Uint8Array.from(encodeMessage(sent))
         for (const position of positions) {
@@ -236,8 +236,8 @@ describe('a decode error reports its reason', () => {
 })
 
 describe('wire version compatibility', () => {
-  test('messages of the previous version are decoded', () => {
-    fc.assert(
+  test('messages of the previous version are decoded', async () => {
+    await fc.assert(
       fc.property(message, (sent) => {
         const bytes = Uint8Array.from(encodeMessage(sent))
         bytes[0] = WIRE_VERSION - 1
@@ -246,12 +246,12 @@ describe('wire version compatibility', () => {
     )
   })
 
-  test('an unknown section is skipped at any position', () => {
+  test('an unknown section is skipped at any position', async () => {
     const unknownSection = fc.record({
       number: fc.integer({ min: Math.max(...Object.values(SECTION)) + 1, max: 255 }),
       content: fc.uint8Array({ maxLength: 20 }),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(message, unknownSection, (sent, { number, content }) => {
         const section = [number, 0, 0, content.length, ...content]
         const head = encodeMessage({

@@ -1,6 +1,6 @@
 /** Tests that the decode cache returns the same values as decoding field by field. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Reader, Writer } from '../../src/base/bytes.js'
 import { DecodeCache } from '../../src/gossip/wire/decode-cache.js'
 
@@ -23,8 +23,8 @@ function encodeSample({ prefix, text }: Sample): Uint8Array {
 /** Few distinct leading words, so that different values collide in the cache. */
 const value = fc.record({ prefix: fc.nat(2), text: fc.string({ maxLength: 3 }) })
 
-test('a cached decode equals a plain decode, whatever was cached before', () => {
-  fc.assert(
+test('a cached decode equals a plain decode, whatever was cached before', async () => {
+  await fc.assert(
     fc.property(
       fc.array(value),
       value,

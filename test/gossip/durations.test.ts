@@ -1,6 +1,6 @@
 /** The failure detector's estimates and the rate limits stay meaningful for any duration or count. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import { Random } from '../../src/base/random.js'
 import { withDefaults } from '../../src/base/settings.js'
@@ -37,20 +37,23 @@ function expectBetween(value: number, min: number, max: number): void {
   expect(value).toBeLessThanOrEqual(max)
 }
 
-test('after any heartbeat intervals, phi is in range and rises with the silence', () => {
-  forAll(fc.tuple(anySettings, anySpans, ascending(anySpan)), ([settings, intervals, silences]) => {
-    const accrual = new PhiAccrual(settings, settings.monitorPeriod, 0)
-    let now = 0
-    for (const interval of intervals) accrual.recordHeartbeat((now += interval))
-    const earlier = accrual.phi(now + silences[0])
-    expectBetween(earlier, 0, MAX_PHI)
-    expectBetween(accrual.phi(now + silences[1]), earlier, MAX_PHI)
-    expectBetween(accrual.thresholdTime(5), now, now + 3_600_000)
-  })
+test('after any heartbeat intervals, phi is in range and rises with the silence', async () => {
+  await forAll(
+    fc.tuple(anySettings, anySpans, ascending(anySpan)),
+    ([settings, intervals, silences]) => {
+      const accrual = new PhiAccrual(settings, settings.monitorPeriod, 0)
+      let now = 0
+      for (const interval of intervals) accrual.recordHeartbeat((now += interval))
+      const earlier = accrual.phi(now + silences[0])
+      expectBetween(earlier, 0, MAX_PHI)
+      expectBetween(accrual.phi(now + silences[1]), earlier, MAX_PHI)
+      expectBetween(accrual.thresholdTime(5), now, now + 3_600_000)
+    },
+  )
 })
 
-test('after any round trips, the probe timeouts are within their settings', () => {
-  forAll(fc.tuple(anySettings, anySpans, anySpan), ([settings, roundTrips, silence]) => {
+test('after any round trips, the probe timeouts are within their settings', async () => {
+  await forAll(fc.tuple(anySettings, anySpans, anySpan), ([settings, roundTrips, silence]) => {
     const estimator = new RttEstimator(settings, new MemberLifetime())
     let now = 0
     for (const roundTrip of roundTrips) estimator.recordAck(1, now, (now += roundTrip))
@@ -61,8 +64,8 @@ test('after any round trips, the probe timeouts are within their settings', () =
   })
 })
 
-test('after any silences, their mean is at most slowMemberTimeout', () => {
-  forAll(fc.tuple(anySettings, anySpans), ([settings, silences]) => {
+test('after any silences, their mean is at most slowMemberTimeout', async () => {
+  await forAll(fc.tuple(anySettings, anySpans), ([settings, silences]) => {
     const history = new SilenceHistory(settings, new MemberLifetime())
     let now = 0
     for (const silence of silences) {
@@ -73,7 +76,7 @@ test('after any silences, their mean is at most slowMemberTimeout', () => {
   })
 })
 
-test('under any conditions, the estimated silence is positive and finite, and phi rises', () => {
+test('under any conditions, the estimated silence is positive and finite, and phi rises', async () => {
   const anyConditions = fc.record({
     present: anyCount,
     accusers: anyCount,
@@ -81,7 +84,7 @@ test('under any conditions, the estimated silence is positive and finite, and ph
     roundTripRise: anySpan,
     healthScore: fc.nat(protocolSettings.maxHealthScore.max),
   })
-  forAll(
+  await forAll(
     fc.tuple(anySettings, anyConditions, ascending(anySpan)),
     ([settings, conditions, [shorter, longer]]) => {
       const estimate = sumTerms(estimateSilence(settings, conditions))
@@ -92,8 +95,8 @@ test('under any conditions, the estimated silence is positive and finite, and ph
   )
 })
 
-test('a ping expires at its deadline, at any uptime and after any pause', () => {
-  forAll(fc.tuple(anySpan, anySpan), ([now, pause]) => {
+test('a ping expires at its deadline, at any uptime and after any pause', async () => {
+  await forAll(fc.tuple(anySpan, anySpan), ([now, pause]) => {
     const pings = new PendingPings(Random.from(1))
     pings.add({ kind: 'tcp', index: 1 }, now, 500)
     pings.compensateForPause(pause)
@@ -102,8 +105,8 @@ test('a ping expires at its deadline, at any uptime and after any pause', () => 
   })
 })
 
-test('the period of informing metadata is finite and rises with the number of members', () => {
-  forAll(ascending(anyCount), ([fewer, more]) => {
+test('the period of informing metadata is finite and rises with the number of members', async () => {
+  await forAll(ascending(anyCount), ([fewer, more]) => {
     expectBetween(computeInformingPeriod(more), computeInformingPeriod(fewer), 800 * more)
   })
 })

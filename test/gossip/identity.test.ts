@@ -1,6 +1,6 @@
 /** Tests host IDs (text form and 32-bit words) and the instance IDs derived from them. */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   hostIdFromWords,
   hostIdWords,
@@ -15,9 +15,9 @@ const word = fc.nat(0xffffffff)
 const words = fc.tuple(word, word, word, word)
 
 describe('a host id', () => {
-  test('is formatted like a UUID and round-trips through four 32-bit words', () => {
+  test('is formatted like a UUID and round-trips through four 32-bit words', async () => {
     expect(hostIdFromWords(1, 0x2000a, 0xffffffff, 0)).toBe('00000001-0002-000a-ffff-ffff00000000')
-    fc.assert(
+    await fc.assert(
       fc.property(words, (parts) => {
         const hostId = hostIdFromWords(...parts)
         expect(isHostId(hostId)).toBe(true)
@@ -38,10 +38,10 @@ describe('a host id', () => {
 })
 
 describe('an instance ID', () => {
-  test('is a 48-bit integer with a fixed value for each host ID and generation', () => {
+  test('is a 48-bit integer with a fixed value for each host ID and generation', async () => {
     expect(createTestIdentity(1).tag).toBe(9131996778469)
     expect(computeInstanceId(hostIdFromWords(1, 2, 3, 4), 0)).toBe(79697964870496)
-    fc.assert(
+    await fc.assert(
       fc.property(words, fc.nat(), (parts, generation) => {
         const tag = computeInstanceId(hostIdFromWords(...parts), generation)
         expect(Number.isInteger(tag) && tag > NO_INSTANCE && tag < 2 ** 48).toBe(true)

@@ -3,15 +3,15 @@
  * multiplier.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { LocalHealth } from '../../src/gossip/probes/local-health.js'
 import { Outbox } from '../../src/gossip/outbox.js'
 import { createProtocolSettings, drainEvents } from './fixture.js'
 
 describe('the local health score', () => {
-  test('stays between 0 and its maximum, and emits one event per change', () => {
+  test('stays between 0 and its maximum, and emits one event per change', async () => {
     const step = fc.oneof(fc.constant(-1), fc.nat(3))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step), fc.nat(8), (steps, max) => {
         const outbox = new Outbox()
         const health = new LocalHealth(createProtocolSettings({ maxHealthScore: max }), outbox)

@@ -1,6 +1,6 @@
 /** Compares the member table's fast scans with plain loops over all entries. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { MemberTable } from '../../src/gossip/table/members.js'
 import { createMemberTable, createTestIdentity } from './fixture.js'
 
@@ -10,8 +10,8 @@ const index = fc.integer({ min: 1, max: SIZE - 1 })
 const indexes = fc.uniqueArray(index, { maxLength: 20 })
 const ALL_INDEXES = Array.from({ length: SIZE }, (_, each) => each)
 
-test('findByNameOrAddress returns exactly the present members that match', () => {
-  fc.assert(
+test('findByNameOrAddress returns exactly the present members that match', async () => {
+  await fc.assert(
     fc.property(indexes, indexes, indexes, (byName, byAddress, down) => {
       const table = createMemberTable(SIZE)
       for (const each of down) table.set(each, 'down', 0, 0)
@@ -28,12 +28,12 @@ test('findByNameOrAddress returns exactly the present members that match', () =>
   )
 })
 
-test('listDifferences finds every entry that changed in a copied table or in its source', () => {
+test('listDifferences finds every entry that changed in a copied table or in its source', async () => {
   const change = fc.constantFrom('state', 'version', 'generation', 'drop')
   const edits = fc.uniqueArray(fc.record({ index, change, inCopy: fc.boolean() }), {
     selector: (edit) => edit.index,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(edits, (all) => {
       const source = createMemberTable(SIZE)
       const copy = new MemberTable()

@@ -3,7 +3,7 @@
  * tombstone is not acknowledged until it is on disk.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { NEVER } from '../../src/base/machine.js'
 import type { GossipEvent } from '../../src/gossip/event.js'
 import type { KnownMember } from '../../src/gossip/table/members.js'
@@ -151,14 +151,14 @@ describe('a table of 10,000 members', () => {
     expect(completeWritesUntil(fixture, 60_000, () => true)).toEqual([0, 0])
   })
 
-  test('ends with the last change of each member on disk, although writes fail', () => {
+  test('ends with the last change of each member on disk, although writes fail', async () => {
     const change = fc.record({
       number: fc.integer({ min: 1, max: 3 }),
       state: fc.constantFrom('alive', 'down', 'left', null),
       elapsedMs: fc.nat(1500),
       isDiskWorking: fc.boolean(),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change), (changes) => {
         const outbox = new Outbox()
         const store = new MemberStore(outbox, { size: 10_000 })

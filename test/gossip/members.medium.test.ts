@@ -3,7 +3,7 @@
  * indexes equal a full recomputation, and tables with equal content have equal digests.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { scramble } from '../../src/base/random.js'
 import { computeInstanceId } from '../../src/gossip/identity.js'
 import {
@@ -81,8 +81,8 @@ function recomputeBuckets(members: MemberTable, bucketCount: number): number[] {
 
 const sum = (list: readonly number[]): number => list.reduce((all, one) => (all + one) >>> 0, 0)
 
-test('after any operations, all digests, counts and indexes match a recomputation', () => {
-  fc.assert(
+test('after any operations, all digests, counts and indexes match a recomputation', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const members = new MemberTable()
       for (const one of steps) applyStep(members, one)
@@ -113,9 +113,9 @@ test('after any operations, all digests, counts and indexes match a recomputatio
   )
 })
 
-test('tables with the same members have the same digest and buckets, in any insertion order', () => {
+test('tables with the same members have the same digest and buckets, in any insertion order', async () => {
   const order = fc.shuffledSubarray([0, 1, 2, 3, 4, 5, 6, 7, 8, 9], { minLength: 10 })
-  fc.assert(
+  await fc.assert(
     fc.property(order, (numbers) => {
       const members = new MemberTable()
       for (const number of numbers) {
@@ -246,12 +246,12 @@ test("a peer's acknowledged revision falls behind after any change to the digest
   expect(members.lastAgreedRevision(1)).toBeLessThan(members.revision)
 })
 
-test("once enabled, the change log records each member's state before and after", () => {
+test("once enabled, the change log records each member's state before and after", async () => {
   const members = createMemberTable(2)
   members.set(1, 'suspect', 0, 1)
   expect(members.takeChanges()).toEqual([])
   members.keepChanges()
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const model = new Map(
         listIndexes(members).map((index) => [index, snapshotMember(members, index)]),
@@ -288,8 +288,8 @@ test('incarnations and versions above 32 bits are exact, and are cleared when th
   expect([index, members.incarnation(index), members.metadataVersion(index)]).toEqual([1, 0, 0])
 })
 
-test('a copied table has the same content, with its local node at index 0', () => {
-  fc.assert(
+test('a copied table has the same content, with its local node at index 0', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const original = createMemberTable(5)
       for (const one of steps) applyStep(original, one)
@@ -334,9 +334,9 @@ test.each([0, 1, 2])('a table that member %d copies knows the gossip-only member
   expect(copy.pastInstanceCount).toBe(1)
 })
 
-test('a copied table and its original can be modified independently', () => {
+test('a copied table and its original can be modified independently', async () => {
   const steps = fc.array(step, { maxLength: 20 })
-  fc.assert(
+  await fc.assert(
     fc.property(steps, steps, steps, (before, copySteps, originalSteps) => {
       const original = createMemberTable(5)
       const twin = createMemberTable(5)

@@ -4,7 +4,7 @@
  * sets the number of runs.
  */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { at } from '../../src/base/assert.js'
 import type { Effect } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
@@ -108,8 +108,8 @@ class NodeUnderTest {
   }
 }
 
-test('a node survives any sequence of well-formed messages with a consistent view', () => {
-  fc.assert(
+test('a node survives any sequence of well-formed messages with a consistent view', async () => {
+  await fc.assert(
     fc.property(fc.nat(), fc.array(delivery, { maxLength: 30 }), (seed, deliveries) => {
       const subject = new NodeUnderTest(seed)
       for (const { message: sent, from, via, pause } of deliveries) {

@@ -3,7 +3,7 @@
  * that every rumor fits a datagram, so that none stays queued forever.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { at } from '../../src/base/assert.js'
 import { Writer } from '../../src/base/bytes.js'
 import { MAX_SPENT_RUMORS } from '../../src/gossip/dissemination/spent-rumors.js'
@@ -164,26 +164,31 @@ describe('a metadata rumor that has reached its send limit', () => {
 })
 
 describe('every rumor is eventually sent', () => {
-  test.each([[512], [1400]])('in datagrams of %d bytes, for any metadata sizes', (datagram) => {
-    const sizes = fc.array(fc.oneof(fc.nat(300), fc.constantFrom(255, 256, 257)), { maxLength: 12 })
-    fc.assert(
-      fc.property(sizes, fc.boolean(), (list, introduced) => {
-        const sender = createSender(datagram)
-        sender.members.setMetadata(SELF, createMetadata(list), list.length)
-        sender.rumors.spread(
-          SELF,
-          RUMOR_CONTENT.metadata | (introduced ? RUMOR_CONTENT.introduction : 0),
-        )
-        sender.rumors.spread(1, RUMOR_CONTENT.state)
-        const sent = sendAllRumors(sender)
-        const versions = sent.map((rumor) =>
-          rumor.kind === 'metadata' || rumor.kind === 'version' ? rumor.version : 0,
-        )
-        expect(Math.max(...versions)).toBe(list.length)
-        if (introduced) expect(sent.some(({ kind }) => kind === 'introduction')).toBe(true)
-      }),
-    )
-  })
+  test.each([[512], [1400]])(
+    'in datagrams of %d bytes, for any metadata sizes',
+    async (datagram) => {
+      const sizes = fc.array(fc.oneof(fc.nat(300), fc.constantFrom(255, 256, 257)), {
+        maxLength: 12,
+      })
+      await fc.assert(
+        fc.property(sizes, fc.boolean(), (list, introduced) => {
+          const sender = createSender(datagram)
+          sender.members.setMetadata(SELF, createMetadata(list), list.length)
+          sender.rumors.spread(
+            SELF,
+            RUMOR_CONTENT.metadata | (introduced ? RUMOR_CONTENT.introduction : 0),
+          )
+          sender.rumors.spread(1, RUMOR_CONTENT.state)
+          const sent = sendAllRumors(sender)
+          const versions = sent.map((rumor) =>
+            rumor.kind === 'metadata' || rumor.kind === 'version' ? rumor.version : 0,
+          )
+          expect(Math.max(...versions)).toBe(list.length)
+          if (introduced) expect(sent.some(({ kind }) => kind === 'introduction')).toBe(true)
+        }),
+      )
+    },
+  )
 
   test('with small metadata inline, and only the version from the first large entry on', () => {
     const sender = createSender()

@@ -4,7 +4,7 @@
  * version, and one repair brings it up to date.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { MetadataUpdate } from '../../src/gossip/wire/member-update.js'
 import { Counters } from '../../src/gossip/counters.js'
 import {
@@ -78,12 +78,12 @@ const ownerId = createTestIdentity(OWNER).tag
 describe('metadata deltas', () => {
   const delivery = fc.record({ at: fc.nat(), from: fc.nat(), skip: fc.nat(6), take: fc.nat(6) })
 
-  test('leave no gap when delivered partially in any order, and one repair converges', () => {
+  test('leave no gap when delivered partially in any order, and one repair converges', async () => {
     const run = fc.record({
       changes: fc.array(change, { minLength: 1, maxLength: 15 }),
       deliveries: fc.array(delivery, { maxLength: 20 }),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(run, ({ changes, deliveries }) => {
         const history = buildHistory(changes)
         const newest = history[history.length - 1] ?? NO_METADATA

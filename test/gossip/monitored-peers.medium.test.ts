@@ -3,7 +3,7 @@
  * agree on it. Every member has an observer, and a join or leave changes few pairs.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Random } from '../../src/base/random.js'
 import {
   findAllObservers,
@@ -46,8 +46,8 @@ function listMonitoringPairs(members: MemberTable, count: number): Set<string> {
 }
 
 describe('the monitoring topology', () => {
-  test('has observer and subject relations that are inverses', () => {
-    fc.assert(
+  test('has observer and subject relations that are inverses', async () => {
+    await fc.assert(
       fc.property(nodeNumbers, ringCount, (numbers, count) => {
         const members = createTable(numbers)
         for (const index of listIndexes(members)) {
@@ -61,8 +61,8 @@ describe('the monitoring topology', () => {
     )
   })
 
-  test('is the same whether computed for all members at once or for each separately', () => {
-    fc.assert(
+  test('is the same whether computed for all members at once or for each separately', async () => {
+    await fc.assert(
       fc.property(nodeNumbers, fc.nat(500), ringCount, (numbers, downIndex, count) => {
         const members = createTable(numbers)
         members.set(downIndex % members.end, 'down', 0, 1)
@@ -73,8 +73,8 @@ describe('the monitoring topology', () => {
     )
   })
 
-  test('gives each member 1 to K distinct observers, excluding itself', () => {
-    fc.assert(
+  test('gives each member 1 to K distinct observers, excluding itself', async () => {
+    await fc.assert(
       fc.property(nodeNumbers, ringCount, (numbers, count) => {
         const members = createTable(numbers)
         for (const index of listIndexes(members)) {
@@ -88,11 +88,11 @@ describe('the monitoring topology', () => {
     )
   })
 
-  test('does not depend on the order in which members were added', () => {
+  test('does not depend on the order in which members were added', async () => {
     const shuffled = nodeNumbers.chain((numbers) =>
       fc.tuple(fc.constant(numbers), fc.shuffledSubarray(numbers, { minLength: numbers.length })),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(shuffled, ringCount, ([numbers, reordered], count) => {
         expect(listMonitoringPairs(createTable(reordered), count)).toEqual(
           listMonitoringPairs(createTable(numbers), count),
@@ -101,8 +101,8 @@ describe('the monitoring topology', () => {
     )
   })
 
-  test('changes at most three pairs per ring when one member joins or leaves', () => {
-    fc.assert(
+  test('changes at most three pairs per ring when one member joins or leaves', async () => {
+    await fc.assert(
       fc.property(nodeNumbers, ringCount, (numbers, count) => {
         const [first, ...rest] = numbers
         // In smaller clusters every member monitors every other member.
@@ -159,8 +159,8 @@ describe("a node's monitored peers", () => {
     return due
   }
 
-  test('are those of a scan if the table was preloaded, even if it has changed since', () => {
-    fc.assert(
+  test('are those of a scan if the table was preloaded, even if it has changed since', async () => {
+    await fc.assert(
       fc.property(nodeNumbers, ringCount, fc.nat(), fc.boolean(), (numbers, count, pick, grows) => {
         const members = createTable(numbers.slice(pick % numbers.length).slice(0, 1))
         const monitoredPeers = new MonitoredPeers(

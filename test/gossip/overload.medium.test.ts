@@ -1,6 +1,6 @@
 /** Tests when late acks count as an overload of the cluster, and when that ends. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { OverloadDetector } from '../../src/gossip/probes/overload.js'
 import { MemberTable } from '../../src/gossip/table/members.js'
 import { anySpan, forAll } from '../harness/spans.js'
@@ -30,8 +30,8 @@ const anyAcks = fc.array(
   { size: 'medium' },
 )
 
-test('two slow members among prompt ones never count as an overload', () => {
-  fc.assert(
+test('two slow members among prompt ones never count as an overload', async () => {
+  await fc.assert(
     fc.property(anyAcks, (acks) => {
       const detector = createDetector()
       const extraTimes = acks.map(({ member, delay }, now) => {
@@ -43,8 +43,8 @@ test('two slow members among prompt ones never count as an overload', () => {
   )
 })
 
-test('no distance between two datacenters counts as an overload', () => {
-  fc.assert(
+test('no distance between two datacenters counts as an overload', async () => {
+  await fc.assert(
     fc.property(anyAcks, fc.nat(5000), (acks, distance) => {
       const detector = createDetector()
       const extraTimes = acks.map(({ member, delay }, now) => {
@@ -163,9 +163,9 @@ test('a member that is late with both an ack and a refutation counts once', () =
   expect(detector.extraTime(0)).toBe(0)
 })
 
-test('members that return after an absence of up to ten years count as late once, and then set their level', () => {
+test('members that return after an absence of up to ten years count as late once, and then set their level', async () => {
   const tenYears = 10 * 365 * 86_400_000
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 3_600_000, max: tenYears }), (absence) => {
       const detector = recordRise(createDetector(), [0, 0, 0])
       for (const member of [1, 2, 3]) detector.recordAck(member, 1200, absence)
@@ -176,9 +176,9 @@ test('members that return after an absence of up to ten years count as late once
   )
 })
 
-test('after any round trips and any absences, the extra time is within slowMemberTimeout', () => {
+test('after any round trips and any absences, the extra time is within slowMemberTimeout', async () => {
   const ack = fc.record({ member: fc.integer({ min: 1, max: 4 }), gap: anySpan, delay: anySpan })
-  forAll(fc.array(ack, { size: 'medium' }), (acks) => {
+  await forAll(fc.array(ack, { size: 'medium' }), (acks) => {
     const detector = createDetector()
     let now = 0
     const extraTimes = acks.map(({ member, gap, delay }) => {

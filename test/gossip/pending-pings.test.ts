@@ -3,7 +3,7 @@
  * limit.
  */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { NEVER } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
 import { PendingPings, type PingPurpose } from '../../src/gossip/probes/pending-pings.js'
@@ -14,9 +14,9 @@ function createPendingPings(): PendingPings {
   return new PendingPings(Random.from(1))
 }
 
-test('each pending ping is either acked or expires, exactly once and never early', () => {
+test('each pending ping is either acked or expires, exactly once and never early', async () => {
   const step = fc.record({ timeout: fc.nat(50), elapsedMs: fc.nat(30), isAcked: fc.boolean() })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), (steps) => {
       const pings = createPendingPings()
       const deadlines = new Map<number, number>()

@@ -3,7 +3,7 @@
  * reported with the affected key, without throwing.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { at } from '../../src/base/assert.js'
 import { WIRE_NUMBER_LIMIT } from '../../src/gossip/wire/member-update.js'
 import {
@@ -36,12 +36,12 @@ const member = fc.record({
   since: count,
 })
 
-test('persisted members and counters are restored unchanged', () => {
+test('persisted members and counters are restored unchanged', async () => {
   const members = fc.uniqueArray(member, {
     selector: (stored) => stored.identity.hostId,
     maxLength: 6,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(members, (list) => {
       const entries = list.map((stored): [string, Uint8Array] => [
         GOSSIP_STORAGE_KEYS.member(stored.identity.hostId),
@@ -125,9 +125,9 @@ describe('restoring a corrupt store', () => {
     }
   })
 
-  test('never throws on random bytes or flipped bits, and never restores out-of-range numbers', () => {
+  test('never throws on random bytes or flipped bits, and never restores out-of-range numbers', async () => {
     const garbage = fc.uint8Array({ maxLength: 80 })
-    fc.assert(
+    await fc.assert(
       fc.property(anyKey, garbage, fc.nat(), fc.boolean(), (name, random, position, flip) => {
         const bytes = Uint8Array.from(intact.get(name) ?? [])
         const index = position % bytes.length

@@ -4,7 +4,7 @@
  * apply, because they use an exponential model that ignores variance.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   PhiAccrual,
   deviationsForPhi,
@@ -57,9 +57,9 @@ describe('phi as a function of standard deviations', () => {
     expect(computePhi(deviations)).toBe(MAX_PHI)
   })
 
-  test('is monotonic and lies between 0 and the maximum', () => {
+  test('is monotonic and lies between 0 and the maximum', async () => {
     const deviations = fc.double({ min: -100, max: 100, noNaN: true })
-    fc.assert(
+    await fc.assert(
       fc.property(deviations, deviations, (a, b) => {
         const low = computePhi(Math.min(a, b))
         const high = computePhi(Math.max(a, b))
@@ -79,8 +79,8 @@ describe('phi as a function of standard deviations', () => {
 })
 
 describe('the inverse of phi', () => {
-  test('returns the smallest deviation that reaches the threshold', () => {
-    fc.assert(
+  test('returns the smallest deviation that reaches the threshold', async () => {
+    await fc.assert(
       fc.property(fc.double({ min: 0.32, max: 25.4, noNaN: true }), (phi) => {
         const deviations = deviationsForPhi(phi)
         expect(computePhi(deviations)).toBeGreaterThanOrEqual(phi)
@@ -152,10 +152,10 @@ describe('the sampling window', () => {
     return [accrual.thresholdTime(0) - last, accrual.thresholdTime(1) - accrual.thresholdTime(0)]
   }
 
-  test('matches a recomputed mean and deviation, including the prior samples', () => {
+  test('matches a recomputed mean and deviation, including the prior samples', async () => {
     const interval = fc.integer({ min: 1, max: 99999 }).map((tenths) => tenths / 10)
     const size = fc.integer({ min: 2, max: 8 })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(interval, { maxLength: 30 }), size, (intervals, phiWindow) => {
         const accrual = createDetector([0], { phiWindow, phiMinStdDev: 1e-6 })
         let now = 0

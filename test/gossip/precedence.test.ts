@@ -3,7 +3,7 @@
  * Precedence is a strict order, so all nodes converge regardless of delivery order.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   isBanned,
   isGone,
@@ -91,8 +91,8 @@ describe('precedence of member updates', () => {
 })
 
 describe('precedence is a strict order', () => {
-  test('it is irreflexive and asymmetric', () => {
-    fc.assert(
+  test('it is irreflexive and asymmetric', async () => {
+    await fc.assert(
       fc.property(stateVersion, stateVersion, (a, b) => {
         expect(supersedes(a, a)).toBe(false)
         expect(supersedes(a, b) && supersedes(b, a)).toBe(false)
@@ -100,8 +100,8 @@ describe('precedence is a strict order', () => {
     )
   })
 
-  test('updates that do not override each other are equivalent', () => {
-    fc.assert(
+  test('updates that do not override each other are equivalent', async () => {
+    await fc.assert(
       fc.property(stateVersion, stateVersion, (a, b) => {
         fc.pre(!supersedes(a, b) && !supersedes(b, a))
         expect(normalize(a)).toEqual(normalize(b))
@@ -109,8 +109,8 @@ describe('precedence is a strict order', () => {
     )
   })
 
-  test('it is transitive', () => {
-    fc.assert(
+  test('it is transitive', async () => {
+    await fc.assert(
       fc.property(stateVersion, stateVersion, stateVersion, (a, b, c) => {
         fc.pre(supersedes(a, b) && supersedes(b, c))
         expect(supersedes(a, c)).toBe(true)
@@ -119,7 +119,7 @@ describe('precedence is a strict order', () => {
     )
   })
 
-  test('reordered and duplicated updates converge to the same state', () => {
+  test('reordered and duplicated updates converge to the same state', async () => {
     const reordered = fc
       .array(stateVersion, { minLength: 1, maxLength: 8 })
       .chain((updates) =>
@@ -128,7 +128,7 @@ describe('precedence is a strict order', () => {
           fc.shuffledSubarray([...updates, ...updates], { minLength: updates.length * 2 }),
         ),
       )
-    fc.assert(
+    await fc.assert(
       fc.property(reordered, ([updates, reordered]) => {
         expect(normalize(merge(reordered))).toEqual(normalize(merge(updates)))
       }),

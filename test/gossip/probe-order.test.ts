@@ -3,7 +3,7 @@
  * per cycle, and so at least every 2N - 1 probes.
  */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Random } from '../../src/base/random.js'
 import { SELF, type MemberTable } from '../../src/gossip/table/members.js'
 import { ProbeOrder } from '../../src/gossip/probes/probe-order.js'
@@ -19,8 +19,8 @@ function takeTargets(order: ProbeOrder, count: number): (number | undefined)[] {
 
 const size = fc.integer({ min: 2, max: 40 })
 
-test('each cycle probes every other member once', () => {
-  fc.assert(
+test('each cycle probes every other member once', async () => {
+  await fc.assert(
     fc.property(fc.nat(), size, (seed, count) => {
       const order = createProbeOrder(createMemberTable(count), seed)
       const others = Array.from({ length: count - 1 }, (_, i) => i + 1)
@@ -43,8 +43,8 @@ test('each member is probed at least every 2N - 1 probes, and cycles are reshuff
   expect(targets.slice(0, 19)).not.toEqual(targets.slice(19, 38))
 })
 
-test('a new member is probed within the current cycle', () => {
-  fc.assert(
+test('a new member is probed within the current cycle', async () => {
+  await fc.assert(
     fc.property(fc.nat(), size, fc.nat(60), (seed, count, taken) => {
       const members = createMemberTable(count)
       const order = createProbeOrder(members, seed)

@@ -1,6 +1,6 @@
 /** Tests round-trip time estimates and the ack timeout derived from them, per member or pooled. */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { MemberLifetime } from '../../src/base/member-lifetime.js'
 import { deviationsForPhi, computePhi } from '../../src/gossip/probes/phi.js'
 import { RttEstimator } from '../../src/gossip/probes/round-trip.js'
@@ -19,8 +19,8 @@ describe('the ack timeout', () => {
     expect(new RttEstimator(settings, new MemberLifetime()).probeTimeout(3)).toBe(200)
   })
 
-  test('lies between floor and cap after any measurements', () => {
-    fc.assert(
+  test('lies between floor and cap after any measurements', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(20), roundTripMs), { minLength: 1 }), (measured) => {
         const estimator = new RttEstimator(settings, new MemberLifetime())
         for (const [index, millis] of measured) estimator.addSample(index, millis)
@@ -90,8 +90,8 @@ describe('the smoothed round-trip time', () => {
     expect(estimator.getMean(1)).toBe(8 + (1000 - 8) / 8)
   })
 
-  test('stays within the range of the samples', () => {
-    fc.assert(
+  test('stays within the range of the samples', async () => {
+    await fc.assert(
       fc.property(fc.array(roundTripMs, { minLength: 1 }), (measured) => {
         const estimator = new RttEstimator(settings, new MemberLifetime())
         for (const millis of measured) estimator.addSample(1, millis)

@@ -3,7 +3,7 @@
  * bandwidth limit.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { plainSwim } from '../../simulations/protocols/variants.js'
 import { NEVER } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
@@ -28,9 +28,9 @@ import {
 const settings = createProtocolSettings()
 
 describe('the bandwidth limiter', () => {
-  test('admits at most its rate, plus a one-second burst and one message', () => {
+  test('admits at most its rate, plus a one-second burst and one message', async () => {
     const step = fc.record({ elapsedMs: fc.nat(400), bytes: fc.integer({ min: 1, max: 1400 }) })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step), (steps) => {
         const bucket = new TokenBucket(1000, 0)
         let now = 0
@@ -168,13 +168,13 @@ describe('gossip rounds', () => {
 })
 
 describe('random peer selection', () => {
-  test('returns distinct live peers other than the excluded one, up to the requested count', () => {
+  test('returns distinct live peers other than the excluded one, up to the requested count', async () => {
     const choice = fc.record({
       size: fc.integer({ min: 1, max: 12 }),
       count: fc.nat(6),
       seed: fc.nat(),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(choice, fc.nat(12), fc.nat(12), ({ size, count, seed }, down, excluded) => {
         const members = createMemberTable(size)
         if (down > 0 && down < size) members.set(down, 'down', 0, 0)

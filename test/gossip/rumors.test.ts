@@ -3,7 +3,7 @@
  * rumor is encoded as one byte, to make capacity easy to count.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Writer } from '../../src/base/bytes.js'
 import {
   RUMOR_CONTENT,
@@ -115,12 +115,12 @@ describe('rumor priority', () => {
     expect(fillDatagram(rumors, 2)).toEqual([3, 1])
   })
 
-  test('send counts of pending rumors never differ by more than one', () => {
+  test('send counts of pending rumors never differ by more than one', async () => {
     const run = fc.record({
       memberCount: fc.integer({ min: 1, max: 12 }),
       capacities: fc.array(fc.nat(6), { maxLength: 20 }),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(run, ({ memberCount, capacities }) => {
         const rumors = new RumorQueue(32)
         const counts = new Map<number, number>()

@@ -3,7 +3,7 @@
  * suspicion: confirmations, final checks and marking the member down.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   estimateSilence,
   expectedConfirmations,
@@ -49,10 +49,10 @@ describe('the suspicion timeout', () => {
     },
   )
 
-  test('shrinks with each confirmation, stays within its bounds, and grows with cluster size', () => {
+  test('shrinks with each confirmation, stays within its bounds, and grows with cluster size', async () => {
     const count = fc.integer({ min: 1, max: 20000 })
     const accuser = fc.integer({ min: 1, max: 6 })
-    fc.assert(
+    await fc.assert(
       fc.property(count, accuser, (present, accusers) => {
         const time = suspicionTimeout(settings, present, accusers)
         const timeoutMs = 1400 * Math.max(1, Math.log10(present))
@@ -130,9 +130,9 @@ function collectDueActions(suspicions: Suspicions): [number, string][] {
 }
 
 describe('under any conditions', () => {
-  test('the tolerated silence is proportional to the threshold, above phiAcceptablePause', () => {
+  test('the tolerated silence is proportional to the threshold, above phiAcceptablePause', async () => {
     const accusers = fc.integer({ min: 1, max: 4 })
-    fc.assert(
+    await fc.assert(
       fc.property(
         anyConditions,
         anyThreshold,
@@ -155,8 +155,8 @@ describe('under any conditions', () => {
     )
   })
 
-  test('phi does not depend on the threshold', () => {
-    fc.assert(
+  test('phi does not depend on the threshold', async () => {
+    await fc.assert(
       fc.property(anyConditions, anyThreshold, fc.nat(60_000), (conditions, phiThreshold, now) => {
         const [usual, changed] = [{}, { phiThreshold }].map((overrides) =>
           startSuspicion(conditions, overrides).suspicions.phi(MEMBER_INDEX, now),
@@ -166,8 +166,8 @@ describe('under any conditions', () => {
     )
   })
 
-  test('a suspicion times out exactly when its phi reaches the threshold', () => {
-    fc.assert(
+  test('a suspicion times out exactly when its phi reaches the threshold', async () => {
+    await fc.assert(
       fc.property(anyConditions, anyThreshold, (conditions, phiThreshold) => {
         const overrides = { phiThreshold, verifyTimeout: 0, phiAcceptablePause: 0 }
         const { suspicions } = startSuspicion(conditions, overrides)
@@ -177,8 +177,8 @@ describe('under any conditions', () => {
     )
   })
 
-  test('a suspicion uses the conditions at its end, whatever they were at its start', () => {
-    fc.assert(
+  test('a suspicion uses the conditions at its end, whatever they were at its start', async () => {
+    await fc.assert(
       fc.property(anyConditions, anyConditions, (before, after) => {
         const { suspicions, conditions } = startSuspicion(before)
         Object.assign(conditions, after)
@@ -190,8 +190,8 @@ describe('under any conditions', () => {
     )
   })
 
-  test('the terms that a view shows add up to the silence that is tolerated', () => {
-    fc.assert(
+  test('the terms that a view shows add up to the silence that is tolerated', async () => {
+    await fc.assert(
       fc.property(anyConditions, fc.nat(30_000), (conditions, phiAcceptablePause) => {
         const { suspicions } = startSuspicion(conditions, { phiAcceptablePause })
         const { total, ...terms } = suspicions.tolerance(MEMBER_INDEX, 0)
@@ -229,8 +229,8 @@ describe('a suspicion', () => {
     expect(suspicions.accusers(MEMBER_INDEX).map(({ by }) => by)).toEqual([1, 2, 3, 4])
   })
 
-  test('is never extended by confirmations, in any order', () => {
-    fc.assert(
+  test('is never extended by confirmations, in any order', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 5 }), { maxLength: 30 }), (accusers) => {
         const { suspicions } = startSuspicion()
         for (const by of accusers) confirm(suspicions, by)

@@ -3,7 +3,7 @@
  * deliberately colliding keys.
  */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { TagIndex } from '../../src/gossip/table/tag-index.js'
 import { sample } from '../harness/soak.js'
 
@@ -39,8 +39,8 @@ function createIndex(): { index: TagIndex; tags: Tagged[] } {
 
 const createEntry = (tag: number): Tagged => ({ tag, hostTag: 1 })
 
-test('the index agrees with a Map after any insertions and deletions', () => {
-  fc.assert(
+test('the index agrees with a Map after any insertions and deletions', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { size: '+1' }), fc.array(tag), (steps, others) => {
       const { index, tags } = createIndex()
       const map = new Map<number, number>()

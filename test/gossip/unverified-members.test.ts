@@ -3,7 +3,7 @@
  * if they never respond.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Random } from '../../src/base/random.js'
 import { UnverifiedMembers } from '../../src/gossip/table/unverified-members.js'
 import { createTestIdentity } from './fixture.js'
@@ -104,12 +104,12 @@ describe('unverified members', () => {
   })
 })
 
-test('at most 64 verification pings are in flight after any sequence of operations', () => {
+test('at most 64 verification pings are in flight after any sequence of operations', async () => {
   const step = fc.record({
     kind: fc.constantFrom('add', 'take', 'remove', 'handleTimeout', 'prompt'),
     number: fc.nat(200),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
       const unverified = createUnverified(150)
       const inFlight = new Set<number>()

@@ -3,7 +3,7 @@
  * failed together), and name or address conflicts.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { GossipEvent } from '../../src/gossip/event.js'
 import type { Identity } from '../../src/gossip/identity.js'
 import { SELF, type MemberTable } from '../../src/gossip/table/members.js'
@@ -118,7 +118,7 @@ describe('a cut', () => {
     expect(advanceTo(99999).map(([, { kind }]) => kind)).toEqual(['view.changed'])
   })
 
-  test('has the same ID regardless of the order in which its members went down', () => {
+  test('has the same ID regardless of the order in which its members went down', async () => {
     const downMembers = fc.uniqueArray(fc.nat(200), { minLength: 1, maxLength: 12 })
     const twoOrders = downMembers.chain((numbers) =>
       fc.tuple(fc.constant(numbers), fc.shuffledSubarray(numbers, { minLength: numbers.length })),
@@ -129,7 +129,7 @@ describe('a cut', () => {
       const cut = advanceTo(99999).find(([, { kind }]) => kind === 'cut.detected')
       return cut?.[1]
     }
-    fc.assert(
+    await fc.assert(
       fc.property(twoOrders, ([numbers, restarted]) => {
         expect(detectCut(restarted)).toEqual(detectCut(numbers))
       }),

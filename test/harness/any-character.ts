@@ -2,7 +2,7 @@
  * A fast-check arbitrary for any Unicode character. The built-in 'binary' unit takes two seconds to
  * initialize.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 /** UTF-16 surrogates are skipped because UTF-8 cannot encode them. */
 const FIRST_SURROGATE = 0xd800

@@ -2,7 +2,7 @@
  * fast-check arbitraries for durations and counts, from zero to ten years' worth. They are
  * log-uniform, so that milliseconds, hours and years occur equally often.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Millis } from '../../src/base/machine.js'
 
 const TEN_YEARS_MS: Millis = 10 * 366 * 86_400_000
@@ -27,6 +27,6 @@ export function ascending(values: fc.Arbitrary<number>): fc.Arbitrary<readonly [
 }
 
 /** Checks a property for a fixed sample of values. */
-export function forAll<T>(values: fc.Arbitrary<T>, check: (value: T) => void): void {
-  fc.assert(fc.property(values, check), { seed: 1, numRuns: 200 })
+export async function forAll<T>(values: fc.Arbitrary<T>, check: (value: T) => void): Promise<void> {
+  await fc.assert(fc.property(values, check), { seed: 1, numRuns: 200 })
 }

@@ -1,5 +1,5 @@
 /** fast-check generators for every message of the lock protocol. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { LockMessage, LockBody } from '../../src/locks/lock-message.js'
 import type { Holder, LockValue, SessionId } from '../../src/locks/lock.js'
 import { hostId } from '../cluster/arbitrary.js'

@@ -1,6 +1,6 @@
 /** The assertions of acceptors and proposers check local invariants: no input can trigger them. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Random } from '../../src/base/random.js'
 import { encodeLockMessage, type LockMessage } from '../../src/locks/lock-message.js'
 import { VALUE_REGISTER_PREFIX } from '../../src/locks/lock.js'
@@ -11,7 +11,7 @@ import { LockCluster } from './lock-cluster.js'
 
 const AGENTS = ['n1', 'n2', 'n3', 'n4']
 const VALUE_REGISTER = `${VALUE_REGISTER_PREFIX}doc`
-const MESSAGES = fc.sample(lockMessage, { seed: 1, numRuns: 300 })
+const MESSAGES = await fc.sample(lockMessage, { seed: 1, numRuns: 300 })
 
 /** Replaces the fields of an arbitrary message with values that the cluster is likely to use. */
 function makePlausible(message: LockMessage, cluster: LockCluster, random: Random): LockMessage {

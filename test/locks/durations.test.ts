@@ -1,6 +1,6 @@
 /** Leases, backoffs and lock messages stay meaningful for any duration or count. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { MAX_VARINT } from '../../src/base/bytes.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
@@ -26,16 +26,16 @@ function roundTrip<Body extends LockBody>(body: Body): Body {
   return decodeLockMessage(bytes)?.body as Body
 }
 
-test('the backoff of a ballot rises, and stays below a second after any number of failures', () => {
-  forAll(ascending(anyCount), ([fewer, more]) => {
+test('the backoff of a ballot rises, and stays below a second after any number of failures', async () => {
+  await forAll(ascending(anyCount), ([fewer, more]) => {
     expect(computeBallotBackoff(fewer)).toBeGreaterThan(0)
     expect(computeBallotBackoff(more)).toBeGreaterThanOrEqual(computeBallotBackoff(fewer))
     expect(computeBallotBackoff(more)).toBeLessThan(1000)
   })
 })
 
-test('at any uptime, a renewal makes a lease valid for less than its TTL', () => {
-  forAll(anySpan, (now) => {
+test('at any uptime, a renewal makes a lease valid for less than its TTL', async () => {
+  await forAll(anySpan, (now) => {
     const lease = new Lease(new LockOutbox(), host, session.ttl, 0)
     lease.reconfigure([host], now)
     const { sentAt } = roundTrip({ kind: 'renew', session, sentAt: now })
@@ -46,8 +46,8 @@ test('at any uptime, a renewal makes a lease valid for less than its TTL', () =>
   })
 })
 
-test('a voter can echo any time, and report the rest of any TTL, that a peer has sent', () => {
-  forAll(
+test('a voter can echo any time, and report the rest of any TTL, that a peer has sent', async () => {
+  await forAll(
     fc.oneof(
       anyCount,
       fc.nat(2000).map((below) => MAX_VARINT - below),

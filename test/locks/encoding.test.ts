@@ -1,6 +1,6 @@
 /** Tests the binary encoding of lock protocol messages. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { assertDefined } from '../../src/base/assert.js'
 import {
   isLockMessage,
@@ -9,8 +9,8 @@ import {
 } from '../../src/locks/lock-message.js'
 import { lockMessage } from './arbitrary.js'
 
-test('every lock message round-trips', () => {
-  fc.assert(
+test('every lock message round-trips', async () => {
+  await fc.assert(
     fc.property(lockMessage, (message) => {
       const bytes = assertDefined(encodeLockMessage(message), 'a message that fits')
       expect(isLockMessage(bytes)).toBe(true)

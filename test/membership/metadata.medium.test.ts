@@ -1,6 +1,6 @@
 /** Property test: a change of metadata is applied completely or rejected without any effect. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Random } from '../../src/base/random.js'
 import { createGossipSettings } from '../../src/gossip/settings.js'
 import { decodeTags } from '../../src/gossip/tags.js'
@@ -33,7 +33,7 @@ function isAccepted(machine: MemberMachine, change: Record<string, string>): boo
   }
 }
 
-test('whether metadata is accepted depends only on itself, and it replaces all earlier tags', () => {
+test('whether metadata is accepted depends only on itself, and it replaces all earlier tags', async () => {
   const outcomes = { applied: 0, rejected: 0 }
   const property = fc.property(fc.array(metadata, { minLength: 8 }), (changes) => {
     const machine = createMachine()
@@ -47,6 +47,6 @@ test('whether metadata is accepted depends only on itself, and it replaces all e
       expect(new Map(Object.entries(tags))).toEqual(new Map(Object.entries(expected)))
     }
   })
-  fc.assert(property, { seed: 1, numRuns: 40 })
+  await fc.assert(property, { seed: 1, numRuns: 40 })
   expect(Math.min(outcomes.applied, outcomes.rejected)).toBeGreaterThan(10)
 })

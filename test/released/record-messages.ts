@@ -1,5 +1,5 @@
 /** Prints samples of every binary format of this checkout. See README.md. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { formats, type Format } from '../decoders/formats.js'
 import { toHex, toPlainJson, type MessageSample } from './fixtures.js'
 
@@ -16,7 +16,7 @@ function roundTrips(format: Format, bytes: Uint8Array): boolean {
 }
 
 for (const format of formats) {
-  const drawn = fc.sample(format.encoded, { seed: 1, numRuns: DRAWS_PER_FORMAT })
+  const drawn = await fc.sample(format.encoded, { seed: 1, numRuns: DRAWS_PER_FORMAT })
   const seenKinds = new Set<string>()
   let printed = 0
   for (const bytes of drawn) {

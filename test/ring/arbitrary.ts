@@ -1,5 +1,5 @@
 /** fast-check generators for tokens, token assignments and replication strategies. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { TokenAssignment } from '../../src/ring/member.js'
 import {
   networkTopologyStrategy,

@@ -4,7 +4,7 @@
  * 1.3 times the minimum amount of data.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { at } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
 import { allocateTokens, allocateTokensForAll, randomTokens } from '../../src/ring/allocate.js'
@@ -214,9 +214,9 @@ test.each([
   },
 )
 
-test('allocated tokens are sorted and distinct for any ring', () => {
+test('allocated tokens are sorted and distinct for any ring', async () => {
   const count = fc.integer({ min: 1, max: 20 })
-  fc.assert(
+  await fc.assert(
     fc.property(anyClaims(), anyReplication, count, (assignments, replication, tokenCount) => {
       const joiner = { id: 'joiner', dc: 'dc1', rack: 'r1' }
       const tokens = allocateTokens(Ring.of(assignments), replication, {

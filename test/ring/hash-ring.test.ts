@@ -1,6 +1,6 @@
 /** Tests the ring that members derive from their IDs alone. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Random } from '../../src/base/random.js'
 import { hashRing } from '../../src/entry/ring.js'
 
@@ -11,7 +11,7 @@ function listOwners(ids: readonly string[]): (string | undefined)[] {
   return KEYS.map((key) => ring.ownerOfKey(key)?.id)
 }
 
-test('owners do not depend on the order of IDs, and only the keys of a removed member move', () => {
+test('owners do not depend on the order of IDs, and only the keys of a removed member move', async () => {
   const ids = fc.uniqueArray(fc.string(), { minLength: 2, maxLength: 8 })
   const property = fc.property(ids, fc.nat(), (all, seed) => {
     const owners = listOwners(all)
@@ -19,7 +19,7 @@ test('owners do not depend on the order of IDs, and only the keys of a removed m
     const after = listOwners(all.slice(1))
     expect(new Set(owners.filter((owner, i) => owner !== after[i]))).toEqual(new Set([all[0]]))
   })
-  fc.assert(property, { seed: 1, numRuns: 20 })
+  await fc.assert(property, { seed: 1, numRuns: 20 })
 })
 
 test('five members each own about a fifth of the keys', () => {

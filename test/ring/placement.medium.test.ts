@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import * as v from 'valibot'
 import type { TokenAssignment, Member } from '../../src/ring/member.js'
 import { getOwnership } from '../../src/ring/ownership.js'
@@ -228,8 +228,8 @@ function referenceReplicas(ring: Ring, replication: Replication, from: Token): s
 }
 
 describe('replica placement properties', () => {
-  test('replicas match the reference implementation', () => {
-    fc.assert(
+  test('replicas match the reference implementation', async () => {
+    await fc.assert(
       fc.property(anyClaims(), anyReplication, anyToken, (assignments, replication, from) => {
         const ring = Ring.of(assignments)
         const ids = new Placement(ring, replication).replicasOf(from).map(({ id }) => id)
@@ -239,8 +239,8 @@ describe('replica placement properties', () => {
     )
   })
 
-  test('replicas are distinct, and span as many racks as possible', () => {
-    fc.assert(
+  test('replicas are distinct, and span as many racks as possible', async () => {
+    await fc.assert(
       fc.property(
         anyClaims({ min: 1 }),
         anyReplication,
@@ -263,8 +263,8 @@ describe('replica placement properties', () => {
     )
   })
 
-  test('the placement table matches single lookups, and ownership sums to the replication factor', () => {
-    fc.assert(
+  test('the placement table matches single lookups, and ownership sums to the replication factor', async () => {
+    await fc.assert(
       fc.property(anyClaims({ min: 1 }), anyReplication, (assignments, replication) => {
         const placement = new Placement(Ring.of(assignments), replication)
         const table = placement.table()

@@ -1,6 +1,6 @@
 /** Tests token lookup against a linear scan, and properties of joins and leaves. */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { readFileSync } from 'node:fs'
 import * as v from 'valibot'
 import { encodeUtf8 } from '../../src/base/utf8.js'
@@ -54,8 +54,8 @@ describe('token owners', () => {
       expect(ring.ownerOf(token(key))?.id).toBe(`n${owner}`)
   })
 
-  test('agree with a linear scan', () => {
-    fc.assert(
+  test('agree with a linear scan', async () => {
+    await fc.assert(
       fc.property(anyClaims(), anyToken, (assignments, target) => {
         expect(Ring.of(assignments).ownerOf(target)?.id).toBe(findOwnerByScan(assignments, target))
       }),
@@ -63,8 +63,8 @@ describe('token owners', () => {
     )
   })
 
-  test('are the same for a key and its token, and exactly one range contains the token', () => {
-    fc.assert(
+  test('are the same for a key and its token, and exactly one range contains the token', async () => {
+    await fc.assert(
       fc.property(anyClaims({ min: 1 }), fc.string(), (assignments, key) => {
         const ring = Ring.of(assignments)
         const nodeToken = tokenOf(key)
@@ -97,20 +97,24 @@ describe('token owners', () => {
 })
 
 describe('a ring', () => {
-  test('is the same in whatever order members join', () => {
-    fc.assert(
-      fc.property(anyClaims(), fc.infiniteStream(fc.nat()), (assignments, randomNumbers) => {
-        const order = [...assignments].sort(() =>
-          (randomNumbers.next().value ?? 0) % 2 === 0 ? 1 : -1,
-        )
-        const grown = order.reduce((ring, assignment) => ring.with(assignment), Ring.of([]))
-        expect(snapshotRing(grown)).toEqual(snapshotRing(Ring.of(assignments)))
-      }),
+  test('is the same in whatever order members join', async () => {
+    await fc.assert(
+      fc.property(
+        anyClaims(),
+        fc.iterator(fc.nat(), { minLength: Infinity }),
+        (assignments, randomNumbers) => {
+          const order = [...assignments].sort(() =>
+            (randomNumbers.next().value ?? 0) % 2 === 0 ? 1 : -1,
+          )
+          const grown = order.reduce((ring, assignment) => ring.with(assignment), Ring.of([]))
+          expect(snapshotRing(grown)).toEqual(snapshotRing(Ring.of(assignments)))
+        },
+      ),
     )
   })
 
-  test('after a leave equals a ring that never had the member', () => {
-    fc.assert(
+  test('after a leave equals a ring that never had the member', async () => {
+    await fc.assert(
       fc.property(anyClaims({ min: 1 }), fc.nat(), (assignments, n) => {
         const leavingId = assignments[n % assignments.length]?.id ?? ''
         const afterLeave = Ring.of(assignments).without(leavingId)
@@ -121,8 +125,8 @@ describe('a ring', () => {
     )
   })
 
-  test('can be rebuilt from its token assignments', () => {
-    fc.assert(
+  test('can be rebuilt from its token assignments', async () => {
+    await fc.assert(
       fc.property(anyClaims(), (assignments) => {
         const ring = Ring.of(assignments)
         expect(snapshotRing(Ring.of(ring.claims()))).toEqual(snapshotRing(ring))
@@ -130,8 +134,8 @@ describe('a ring', () => {
     )
   })
 
-  test('reassigns tokens only to the joining member (minimal disruption)', () => {
-    fc.assert(
+  test('reassigns tokens only to the joining member (minimal disruption)', async () => {
+    await fc.assert(
       fc.property(anyClaims({ min: 1 }), anyToken, (assignments, target) => {
         const [joiner, ...others] = assignments
         if (joiner === undefined) return
@@ -156,8 +160,8 @@ describe('a ring', () => {
     expect(afterLeave.tokensOf('b').map(formatToken)).toEqual(['1', '5'])
   })
 
-  test('has ownership fractions that sum to 1', () => {
-    fc.assert(
+  test('has ownership fractions that sum to 1', async () => {
+    await fc.assert(
       fc.property(anyClaims({ min: 1 }), (assignments) => {
         const ring = Ring.of(assignments)
         const shares = Array.from({ length: ring.size }, (_, i) => ring.shareAt(i))

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import * as v from 'valibot'
 import * as tokens from '../../src/ring/token.js'
 import { sample } from '../harness/soak.js'
@@ -41,8 +41,8 @@ describe('the Murmur3 token hash', () => {
     expect(tokens.formatToken(tokens.tokenOf(decodeHex(hex)))).toBe(token)
   })
 
-  test('matches a BigInt reference implementation at every key length', () => {
-    fc.assert(
+  test('matches a BigInt reference implementation at every key length', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 70 }), (key) => {
         expect(tokens.formatToken(tokens.hashKey(key))).toBe(referenceHash(key).toString())
       }),
@@ -50,10 +50,10 @@ describe('the Murmur3 token hash', () => {
     )
   })
 
-  test("matches cassandra-driver's tokenizer at every key length", () => {
+  test("matches cassandra-driver's tokenizer at every key length", async () => {
     const { Murmur3Tokenizer } = v.parse(Driver, load('cassandra-driver/lib/tokenizer.js'))
     const driver = new Murmur3Tokenizer()
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 300 }), (key) => {
         const driverToken = driver.hash(Buffer.from(key)).getValue().toString()
         expect(tokens.formatToken(tokens.tokenOf(key))).toBe(driverToken)
@@ -62,13 +62,13 @@ describe('the Murmur3 token hash', () => {
     )
   })
 
-  test('of a string equals that of its UTF-8 bytes', () => {
+  test('of a string equals that of its UTF-8 bytes', async () => {
     const anyText = fc.oneof(
       fc.string({ maxLength: 70 }),
       fc.string({ unit: anyCharacter, maxLength: 70 }),
       fc.string({ minLength: 1020, maxLength: 1030 }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(anyText, (text) => {
         expect(tokens.tokenOf(text)).toEqual(tokens.tokenOf(Buffer.from(text, 'utf8')))
       }),
@@ -84,8 +84,8 @@ describe('the Murmur3 token hash', () => {
 })
 
 describe('token arithmetic', () => {
-  test('decimal tokens round-trip, and malformed or out-of-range input is rejected', () => {
-    fc.assert(
+  test('decimal tokens round-trip, and malformed or out-of-range input is rejected', async () => {
+    await fc.assert(
       fc.property(anyToken, ({ value, token }) => {
         expect(tokens.formatToken(token)).toBe(value.toString())
       }),
@@ -94,8 +94,8 @@ describe('token arithmetic', () => {
       expect(tokens.parseToken(text)).toBeUndefined()
   })
 
-  test('order, distance and steps agree with 64-bit integers', () => {
-    fc.assert(
+  test('order, distance and steps agree with 64-bit integers', async () => {
+    await fc.assert(
       fc.property(anyToken, anyToken, (a, b) => {
         expect(tokens.compareTokens(a.token, b.token)).toBe(
           a.value < b.value ? -1 : a.value > b.value ? 1 : 0,

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import * as v from 'valibot'
 import { assertDefined } from '../../src/base/assert.js'
 import type { TokenAssignment } from '../../src/ring/member.js'
@@ -41,7 +41,7 @@ function withoutTakenTokens(
 }
 
 describe('range transfers', () => {
-  test('equal the difference between the old and new replica sets of every range', () => {
+  test('equal the difference between the old and new replica sets of every range', async () => {
     const run = fc.property(
       anyClaims(),
       anyClaims({ min: 1 }),
@@ -72,11 +72,11 @@ describe('range transfers', () => {
         }
       },
     )
-    fc.assert(run, { numRuns: sample(500, 15) })
+    await fc.assert(run, { numRuns: sample(500, 15) })
   })
 
-  test('for a join go only to the joining node, from the replicas that it displaces', () => {
-    fc.assert(
+  test('for a join go only to the joining node, from the replicas that it displaces', async () => {
+    await fc.assert(
       fc.property(anyClaims({ min: 4 }), ([drawn, ...others]) => {
         const joiner = withoutTakenTokens(assertDefined(drawn, 'a joiner'), others)
         const before = new Placement(Ring.of(others), simpleStrategy(3))
@@ -102,9 +102,9 @@ describe('range transfers', () => {
 })
 
 describe('a union of ranges', () => {
-  test('covers exactly the input ranges, without overlapping or adjacent ranges', () => {
+  test('covers exactly the input ranges, without overlapping or adjacent ranges', async () => {
     const anyRange = fc.record({ left: anyToken, right: anyToken })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(anyRange, { maxLength: 6 }), anyToken, (ranges, probe) => {
         const union = mergeRanges(ranges)
         const near = ranges.flatMap(({ left, right }) => [left, nextToken(left), right])

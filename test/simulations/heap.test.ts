@@ -2,12 +2,12 @@
  * Checks the simulator's event heap against a stable sort, for any interleaving of pushes and pops.
  */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { EventHeap } from '../../simulations/engine/heap.js'
 
-test('entries are popped by time, and in insertion order for equal times', () => {
+test('entries are popped by time, and in insertion order for equal times', async () => {
   const operation = fc.oneof(fc.nat(9), fc.constant(null))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 400 }), (operations) => {
       const heap = new EventHeap<number>()
       const model: { time: number; order: number }[] = []

@@ -86,7 +86,9 @@ export class ConnectionGate {
     }
     // `readBody` sends `100 Continue` to clients that wait for it.
     server.on('request', listener).on('checkContinue', listener)
-    server.on('clientError', (error, socket) => this.handleClientError(error, socket))
+    server.on('clientError', (error: Error, socket: Duplex) =>
+      this.handleClientError(error, socket),
+    )
   }
 
   /** @returns true if the request may be handled, false if it has been rejected */

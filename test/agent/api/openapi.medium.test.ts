@@ -1,6 +1,6 @@
 /** Validates the responses of a running agent against its OpenAPI document. */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { Ajv2020, type ValidateFunction } from 'ajv/dist/2020.js'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -174,21 +174,22 @@ test('/v1/openapi.json describes every field and query parameter, without links 
  * Returns the paths of all values of the old document that are missing or changed in the new one.
  * Prose is ignored.
  */
-function findBreakingChanges(
+async function findBreakingChanges(
   oldValue: unknown,
   newValue: unknown,
   pointer = '',
-): readonly string[] {
+): Promise<readonly string[]> {
   if (/\/(description|summary|title|version)$/.test(pointer)) return []
-  if (/\/requestBody\/.*\/pattern$/.test(pointer) && acceptsAllMatches(newValue, oldValue))
+  if (/\/requestBody\/.*\/pattern$/.test(pointer) && (await acceptsAllMatches(newValue, oldValue)))
     return []
   if (typeof oldValue !== 'object' || oldValue === null)
     return oldValue === newValue ? [] : [`${pointer}: ${String(oldValue)}`]
   const comparable = '$ref' in oldValue ? newValue : resolveReference(newValue)
   const [old, current] = [oldValue, comparable].map((each) => new Map(toKeyedEntries(each)))
-  return [...(old ?? [])].flatMap(([name, value]) =>
+  const changes = [...(old ?? [])].map(([name, value]) =>
     findBreakingChanges(value, current?.get(name), `${pointer}/${name}`),
   )
+  return (await Promise.all(changes)).flat()
 }
 
 /** Returns the schema that a reference names, or else the value itself. */
@@ -198,10 +199,12 @@ function resolveReference(value: unknown): unknown {
 }
 
 /** Whether a pattern accepts a sample of the strings that an older pattern accepts. */
-function acceptsAllMatches(pattern: unknown, oldPattern: unknown): boolean {
+async function acceptsAllMatches(pattern: unknown, oldPattern: unknown): Promise<boolean> {
   if (pattern === oldPattern) return true
   if (typeof pattern !== 'string' || typeof oldPattern !== 'string') return false
-  const accepted = fc.sample(fc.stringMatching(new RegExp(oldPattern), { size: 'large' }), 200)
+  const accepted = await fc.sample(fc.stringMatching(new RegExp(oldPattern), { size: 'large' }), {
+    numRuns: 200,
+  })
   return accepted.every((text) => new RegExp(pattern).test(text))
 }
 
@@ -218,24 +221,27 @@ function toKeyedEntries(value: unknown): readonly (readonly [string, unknown])[]
   })
 }
 
-test('the API has every route, parameter and field of the last release', () => {
+test('the API has every route, parameter and field of the last release', async () => {
   const text = readFixture(`openapi-${LAST_RELEASE}.json`)
   const released = narrowSuccesses(JSON.parse(text) as typeof document)
-  expect(findBreakingChanges(released, document)).toEqual([])
+  expect(await findBreakingChanges(released, document)).toEqual([])
 })
 
-test('the comparison with a released API reports a missing route', () => {
+test('the comparison with a released API reports a missing route', async () => {
   expect(
-    findBreakingChanges({ paths: { '/v1/old': { get: { operationId: 'old' } } } }, rawDocument),
+    await findBreakingChanges(
+      { paths: { '/v1/old': { get: { operationId: 'old' } } } },
+      rawDocument,
+    ),
   ).toHaveLength(1)
 })
 
-test('the comparison with a released API accepts a wider request pattern, and reports a narrower one', () => {
+test('the comparison with a released API accepts a wider request pattern, and reports a narrower one', async () => {
   const [letters, words] = ['^[a-z]+$', '^\\w+$'].map((pattern) => ({
     requestBody: { name: { pattern } },
   }))
-  expect(findBreakingChanges(letters, words)).toEqual([])
-  expect(findBreakingChanges(words, letters)).toHaveLength(1)
+  expect(await findBreakingChanges(letters, words)).toEqual([])
+  expect(await findBreakingChanges(words, letters)).toHaveLength(1)
 })
 
 describe('responses match the OpenAPI document', () => {

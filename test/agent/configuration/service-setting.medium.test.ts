@@ -1,6 +1,6 @@
 /** Tests the `service` setting: lists, quotes and mappings. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -92,7 +92,7 @@ test('a command that is only a quoted path keeps its quotes for the shell', () =
   expect(services).toMatchObject(commands.map((command) => ({ command })))
 })
 
-test('a service mapping keeps every value unchanged, whatever characters it contains', () => {
+test('a service mapping keeps every value unchanged, whatever characters it contains', async () => {
   const unit = fc.constantFrom(...'a "\'\\,=\n$'.split(''), 'b:1', ' tag=', ' command=')
   const text = fc.string({ unit, maxLength: 8 })
   const fields = fc.record({
@@ -104,7 +104,7 @@ test('a service mapping keeps every value unchanged, whatever characters it cont
     const service = { name: 'web', host: 'fd00::1', port: 80, ...values }
     expect(parseServices([service])).toEqual([{ ...service, every: 5 }])
   })
-  fc.assert(property, { seed: 1, numRuns: 200 })
+  await fc.assert(property, { seed: 1, numRuns: 200 })
 })
 
 test('a configuration file can mix mappings and lines, and numbers keep their spelling', async () => {

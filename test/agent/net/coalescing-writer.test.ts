@@ -1,6 +1,6 @@
 /** Tests which writes to a socket are coalesced, and that their order is kept. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Writable } from 'node:stream'
 import { setImmediate as endTick } from 'node:timers/promises'
 import { CoalescingWriter } from '../../../src/agent/net/coalescing-writer.js'
@@ -32,7 +32,7 @@ test('a socket write waits for the end of the tick, unless the previous tick had
 
 test('whatever the order of writes, flushes and ticks, a socket receives every byte once and in order', async () => {
   const steps = fc.array(fc.constantFrom('write', 'flush', 'tick'), { maxLength: 30, size: 'max' })
-  const check = fc.asyncProperty(steps, async (actions) => {
+  const check = fc.property(steps, async (actions) => {
     const { writer, socketWrites } = createWriter()
     const written: number[] = []
     for (const action of [...actions, 'tick']) {
@@ -50,7 +50,7 @@ test('whatever the order of writes, flushes and ticks, a socket receives every b
 test('a socket emits drain after a large backlog, even if it accepts every write at once', async () => {
   const LARGE_BYTES = 1024 * 1024
   const ticks = fc.array(fc.array(fc.constantFrom(1, LARGE_BYTES), { maxLength: 3 }))
-  const check = fc.asyncProperty(ticks, async (sizesByTick) => {
+  const check = fc.property(ticks, async (sizesByTick) => {
     const socket = new Writable({ write: (_chunk, _encoding, done) => done() })
     const writer = new CoalescingWriter(socket)
     let isWaitingForDrain = false

@@ -1,6 +1,6 @@
 /** Tests length-prefixed framing on TCP streams. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   RpcFrameDecoder,
   RPC_HEADER_BYTES,
@@ -11,8 +11,8 @@ function encodeFrames(frames: readonly Uint8Array[]): Buffer {
   return Buffer.concat(frames.flatMap((frame) => [encodeFrameHeader(frame.length), frame]))
 }
 
-test('frames are decoded intact and in order under any chunking', () => {
-  fc.assert(
+test('frames are decoded intact and in order under any chunking', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 8 }),
       fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 1, maxLength: 20 }),

@@ -1,6 +1,6 @@
 /** Tests the encoding of socket.io messages: JSON with embedded binary data. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   encodeBinaryJson,
   decodeBinaryJson,
@@ -20,8 +20,8 @@ const { value } = fc.letrec((tie) => ({
   ),
 }))
 
-test('JSON values and binary data round-trip', () => {
-  fc.assert(
+test('JSON values and binary data round-trip', async () => {
+  await fc.assert(
     fc.property(value, (input) =>
       expect(decodeBinaryJson(encodeBinaryJson([input]))).toEqual([input]),
     ),

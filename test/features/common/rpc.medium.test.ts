@@ -7,7 +7,7 @@ import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { once } from 'node:events'
 import { Duplex } from 'node:stream'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   RpcFrameDecoder,
   encodeRpcFrame,
@@ -399,9 +399,9 @@ const anyFrame = fc.record({
   body: fc.uint8Array({ maxLength: 200 }),
 })
 
-test('frames decode correctly under any chunking, and a flipped bit is always detected', () => {
+test('frames decode correctly under any chunking, and a flipped bit is always detected', async () => {
   const anyChunkSizes = fc.array(fc.integer({ min: 1, max: 50 }), { minLength: 1 })
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(anyFrame, { maxLength: 6 }),
       anyChunkSizes,

@@ -1,6 +1,6 @@
 /** Tests what the ring diagram computes: moving ranges, colours, and the places of nodes. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import * as v from 'valibot'
 import { assertDefined } from '../../../src/base/assert.js'
 import { responseSchemas } from '../../../src/client/response-schemas.js'
@@ -93,10 +93,10 @@ test('a newly opened view keeps the colours after a departure, except to tell tw
   }
 })
 
-test('nodes have distinct places within one turn, and their labels never overlap', () => {
+test('nodes have distinct places within one turn, and their labels never overlap', async () => {
   const anyCount = fc.integer({ min: 1, max: 300 })
   const anyWidth = fc.integer({ min: 19, max: 61 })
-  fc.assert(
+  await fc.assert(
     fc.property(anyCount, anyCount, anyWidth, fc.nat(40), (count, racks, width, notableCount) => {
       const placed = placeNodes(groupByRack(createNodes(count, racks)))
       const turns = [0, ...placed.map(({ turn }) => turn), 1]

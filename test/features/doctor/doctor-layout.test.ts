@@ -1,6 +1,6 @@
 /** How `murmur doctor` and `murmur explain` lay out problems. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { toApiStep, type AdvisedStep } from '../../../src/base/advice.js'
 import { createCommandStyle } from '../../../src/cli/client/command-style.js'
 import { formatDoctorReport } from '../../../src/features/common/cli/findings-layout.js'
@@ -97,9 +97,9 @@ test('doctor shows the advice of a finding without steps unchanged', () => {
   ])
 })
 
-test('wrapping loses no word, breaks no command, and exceeds the width only for a single item', () => {
+test('wrapping loses no word, breaks no command, and exceeds the width only for a single item', async () => {
   const item = fc.oneof(fc.stringMatching(/^[a-z]{1,12}$/), fc.stringMatching(/^`[a-z ]{1,40}`$/))
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(item, { minLength: 1 }),
       fc.integer({ min: 8, max: 80 }),

@@ -3,7 +3,7 @@
  * without throwing.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Bug } from '../../../src/base/assert.js'
 import { Random } from '../../../src/base/random.js'
 import { readSnapshot } from '../../../src/features/recording/core/snapshot-reader.js'
@@ -46,14 +46,26 @@ function roundTripOuter(value: unknown): Outer {
 }
 
 describe('a snapshot', () => {
-  test('of any plain value round-trips and re-encodes to the same bytes', () => {
+  test('of any plain value round-trips and re-encodes to the same bytes', async () => {
+    // `withTypedArray` would also draw arrays of big integers, which no state has.
+    const typedArray = fc.oneof(
+      fc.uint8Array(),
+      fc.uint8ClampedArray(),
+      fc.int8Array(),
+      fc.uint16Array(),
+      fc.int16Array(),
+      fc.uint32Array(),
+      fc.int32Array(),
+      fc.float32Array(),
+      fc.float64Array(),
+    )
     const values = fc.anything({
+      values: [fc.anything({ maxDepth: 0 }), typedArray],
       withMap: true,
       withSet: true,
-      withTypedArray: true,
       withSparseArray: true,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(values, (value) => {
         const bytes = writeSnapshot(value)
         const decoded = readSnapshot(bytes)
@@ -141,16 +153,16 @@ describe('an invalid snapshot', () => {
     }
   })
 
-  test('never makes the reader throw', () => {
+  test('never makes the reader throw', async () => {
     const position = fc.nat(bytes.length - 1)
-    fc.assert(
+    await fc.assert(
       fc.property(position, fc.nat(255), (at, byte) => {
         const changed = Uint8Array.from(bytes)
         changed[at] = byte
         expect(['decoded', 'unreadable']).toContain(readSnapshot(changed, classes).kind)
       }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (garbage) => {
         expect(['decoded', 'unreadable']).toContain(readSnapshot(garbage, classes).kind)
       }),

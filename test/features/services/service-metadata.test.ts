@@ -1,6 +1,6 @@
 /** Tests the gossip encoding of services, and that older agents can still read it. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { choice, decodePrefix, list, pair, struct, text, u16 } from '../../../src/base/codec.js'
 import {
   canPublishServices,
@@ -70,7 +70,7 @@ test('a truncated extension does not hide the services before it', () => {
   expect(decodeServices(bytes.subarray(0, -1))).toEqual([WEB])
 })
 
-test('the worst health of any accepted services fits in an entry of the same size', () => {
+test('the worst health of any accepted services fits in an entry of the same size', async () => {
   const id = fc.integer({ min: 1, max: 255 }).map((length) => 'x'.repeat(length))
   const shapes = fc.record({ id, checkIds: fc.array(id, { maxLength: 6 }) })
   const output = '€'.repeat(300)
@@ -88,7 +88,7 @@ test('the worst health of any accepted services fits in an entry of the same siz
     }
     expect(encodeServiceHealth(health, maxBytes)?.length).toBeLessThanOrEqual(maxBytes)
   })
-  fc.assert(property, { seed: 1, numRuns: 40 })
+  await fc.assert(property, { seed: 1, numRuns: 40 })
 })
 
 test('the health metadata fits even if the maximum number of services fail with long IDs and messages', () => {

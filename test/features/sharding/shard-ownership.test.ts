@@ -3,7 +3,7 @@
  * few shards move when participants change.
  */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   isValidShardCount,
   NO_OWNER,
@@ -44,8 +44,8 @@ function countShardsPerOwner(owners: readonly string[], ids: readonly string[]):
   return ids.map((id) => owners.filter((owner) => owner === id).length)
 }
 
-test('each participant gets its proportional number of shards, rounded up or down', () => {
-  fc.assert(
+test('each participant gets its proportional number of shards, rounded up or down', async () => {
+  await fc.assert(
     fc.property(anyClaims(), anyShardCount, anyParticipantFilter, (claims, shardCount, chosen) => {
       const ring = Ring.of(claims)
       const tokens = new Map(ring.members.map(({ id }) => [id, ring.tokensOf(id).length]))
@@ -110,8 +110,8 @@ test('shards have no owner if there are no participants', () => {
   expect([...assignShards(ring, 2, () => false)]).toEqual([NO_OWNER, NO_OWNER])
 })
 
-test('a key maps to the shard whose range contains its token', () => {
-  fc.assert(
+test('a key maps to the shard whose range contains its token', async () => {
+  await fc.assert(
     fc.property(fc.string(), anyShardCount, (key, shardCount) => {
       const token = BigInt(formatToken(tokenOf(key))) + 2n ** 63n
       expect(computeShard(key, shardCount)).toBe(Number((token * BigInt(shardCount)) >> 64n))

@@ -4,7 +4,7 @@ import { chmod, mkdtemp, readdir, readFile, rename, rm, stat, symlink } from 'no
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { assertDefined } from '../../../src/base/assert.js'
 import { DEFAULT_VARIANT } from '../../../simulations/protocols/configurations.js'
 import { SweepCollector } from '../../../simulations/command/sweep/collector.js'
@@ -97,7 +97,7 @@ test('a resumed sweep repeats no finished run, and ends like an uninterrupted on
   const reference = join(root, 'reference')
   const { outcome } = await continueSweep(reference, RUNS)
   await fc.assert(
-    fc.asyncProperty(fc.shuffledSubarray(RUNS), async (finished) => {
+    fc.property(fc.shuffledSubarray(RUNS), async (finished) => {
       const path = await mkdtemp(join(root, 'sweep-'))
       expect((await continueSweep(path, finished)).outcome.runs).toBe(finished.length)
       const rest = RUNS.filter((run) => !finished.includes(run))
@@ -117,7 +117,7 @@ test('a sweep that is killed keeps the runs that finished before an earlier one'
 test('however three jobs in one folder interleave or are killed, their files never mix', async () => {
   const anyStep = fc.tuple(fc.nat(2), fc.constantFrom(...RUNS, 'finish', 'kill'))
   await fc.assert(
-    fc.asyncProperty(fc.array(anyStep, { minLength: 8, maxLength: 20 }), async (steps) => {
+    fc.property(fc.array(anyStep, { minLength: 8, maxLength: 20 }), async (steps) => {
       const path = await mkdtemp(join(root, 'shared-'))
       const jobs = new Map<number, SweepCollector>()
       const saved = new Set<number>()

@@ -76,7 +76,7 @@ test.each(['5', '5,5', ',5', '1,2,3', '0,Infinity'])('the range %s is refused', 
 test('no value lies above the last tick of a logarithmic axis', () => {
   for (const most of [11, 26, 120, 490, 1300, 3e9]) {
     const { ticks } = createValueAxis('y', 's', [1, most], [1, most]).scale
-    expect(Math.max(...Array.from(Object(ticks), Number))).toBeGreaterThanOrEqual(most)
+    expect(Math.max(...[ticks].flat().map(Number))).toBeGreaterThanOrEqual(most)
   }
 })
 

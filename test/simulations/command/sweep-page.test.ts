@@ -1,6 +1,6 @@
 /** Tests the heading of a sweep's HTML report. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describeLeaders, rankProtocols } from '../../../simulations/command/sweep/leaders.js'
 import { GroupTally, type RunGroup } from '../../../simulations/command/sweep/tally.js'
 import { DEFAULT_VARIANT } from '../../../simulations/protocols/configurations.js'
@@ -80,11 +80,11 @@ test.each([
   { name: 'factCoverage', sign: -1 },
 ])(
   "a protocol leads in $name exactly if its interval is better than every other's",
-  ({ name, sign }) => {
+  async ({ name, sign }) => {
     const anySamples = fc
       .tuple(fc.nat(40), fc.array(fc.nat(3), { minLength: 1, maxLength: 5 }))
       .map(([base, noise]) => noise.map((each) => base + each))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(anySamples, { minLength: 2, maxLength: 4 }), (samples) => {
         const groups = samples.map((values, i) => createGroup(`p${i}`, name, values))
         const beats = (one: RunGroup, other: RunGroup): boolean => {

@@ -1,6 +1,6 @@
 /** Tests the reader of import files as spreadsheets, databases and scripts write them. */
 import { afterAll, describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -391,7 +391,7 @@ test('a value that is a JSON object is stored as it is written', () => {
   const text = fc.string({ unit: fc.constantFrom(...'a,;"\\ '.split('')), maxLength: 4 })
   const value = fc.oneof(text, fc.array(text, { maxLength: 3 })).map((a) => JSON.stringify({ a }))
   return fc.assert(
-    fc.asyncProperty(fc.array(value, { minLength: 1, maxLength: 4 }), async (values) => {
+    fc.property(fc.array(value, { minLength: 1, maxLength: 4 }), async (values) => {
       const rows = values.map((each, i) => [`k${i}`, each])
       const content = rows.map((row) => `${row.join(',')}\n`).join('')
       expect((await parseFile('-', content, { delimiter: ',' }, 5)).rows).toEqual(rows)
@@ -412,7 +412,7 @@ test('a pipe gives the rows or the refusal of a file, however its bytes arrive',
     )
   const flags = fc.record({ header: fc.boolean(), escapes: fc.boolean() }, { requiredKeys: [] })
   return fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.string({ unit, maxLength: 16 }),
       flags,
       fc.integer({ min: 1, max: 5 }),
@@ -436,7 +436,7 @@ test('any rows survive quoting or escaping, with any delimiter and line end', ()
     { minLength: 1, maxLength: 5 },
   )
   return fc.assert(
-    fc.asyncProperty(
+    fc.property(
       table,
       fc.constantFrom(',', ';', '\t', '§'),
       fc.constantFrom('\n', '\r\n', '\r'),
@@ -568,7 +568,7 @@ describe('an export of cqlsh on Python 3.10 or later', () => {
 
 test('every line of a file is counted once, under what became of it', () =>
   fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.constantFrom('a,1', 'b,2', '', ',', ',3', 'c,"x\ny"'), { maxLength: 12 }),
       fc.constantFrom('\n', '\r\n'),
       async (records, end) => {

@@ -1,6 +1,6 @@
 /** Tests that reads which a coordinator merges into batches keep the guarantees of single reads. */
 import { expect, jest, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { assertDefined } from '../../../../src/base/assert.js'
 import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
 import { MAX_RPC_PAYLOAD_BYTES } from '../../../../src/base/rpc.js'
@@ -76,7 +76,7 @@ test('a read returns a write that completed before it, at whatever stage the pre
 test('whatever the replicas hold, a read returns at least the version of a majority, and leaves it on a majority', async () => {
   // For each row, the version on each replica; 0 if the replica lacks the row.
   const rows = fc.array(fc.tuple(fc.nat(2), fc.nat(2), fc.nat(2)), { minLength: 1, maxLength: 5 })
-  const check = fc.asyncProperty(rows, fc.nat(2), async (stored, downIndex) => {
+  const check = fc.property(rows, fc.nat(2), async (stored, downIndex) => {
     const cluster = await startDatacenters([3])
     const keys = createKeys(stored.length)
     for (const [row, versions] of stored.entries())

@@ -3,7 +3,7 @@
  * implementation.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   getAckRequirements,
   AckTally,
@@ -122,8 +122,8 @@ function isEnoughByDefinition(
   }
 }
 
-test('the tally agrees with the reference on whether a level is met or unreachable', () => {
-  fc.assert(
+test('the tally agrees with the reference on whether a level is met or unreachable', async () => {
+  await fc.assert(
     fc.property(
       fc.constantFrom(...CONSISTENCY_LEVELS),
       anyReplicas,
@@ -146,8 +146,8 @@ test('the tally agrees with the reference on whether a level is met or unreachab
   )
 })
 
-test('any two quorums of the same replicas intersect', () => {
-  fc.assert(
+test('any two quorums of the same replicas intersect', async () => {
+  await fc.assert(
     fc.property(
       anyReplicas,
       anyResponses,

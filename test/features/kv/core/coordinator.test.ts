@@ -3,7 +3,7 @@
  * property tests.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { compareBytes } from '../../../../src/base/byte-order.js'
 import { assertDefined } from '../../../../src/base/assert.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
@@ -369,14 +369,14 @@ describe('a read', () => {
 
 const responseKind = fc.constantFrom('yes', 'no', 'stale', 'lost')
 
-test('a write succeeds exactly when both replica sets reach the level, for any response order', () => {
+test('a write succeeds exactly when both replica sets reach the level, for any response order', async () => {
   const names = ['n1', 'n2', 'n3', 'n4']
   const anyResponses = fc
     .shuffledSubarray(names)
     .chain((order) =>
       fc.tuple(fc.constant(order), fc.array(responseKind, { minLength: 4, maxLength: 4 })),
     )
-  fc.assert(
+  await fc.assert(
     fc.property(anyResponses, ([order, responseKinds]) => {
       const scenario = new Scenario(WRITE, 'QUORUM', prepared).begin()
       const acknowledged: string[] = []
@@ -396,9 +396,9 @@ test('a write succeeds exactly when both replica sets reach the level, for any r
   )
 })
 
-test('a read returns the newest version received, and leaves it on a quorum', () => {
+test('a read returns the newest version received, and leaves it on a quorum', async () => {
   const stored = fc.array(fc.option(fc.nat(3).map(createVersion)), { minLength: 3, maxLength: 3 })
-  fc.assert(
+  await fc.assert(
     fc.property(
       stored,
       fc.shuffledSubarray(['n1', 'n2', 'n3'], { minLength: 3 }),

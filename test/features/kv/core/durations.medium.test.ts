@@ -1,6 +1,6 @@
 /** The store's clocks, limiters and reports stay meaningful for any duration, count or estimate. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { assertDefined } from '../../../../src/base/assert.js'
 import { encodeLoad, getMemberLoad } from '../../../../src/cluster/changes/wire/load-metadata.js'
 import {
@@ -37,8 +37,8 @@ const host = hostIdFromWords(1, 2, 3, 4)
 /** A quotient, such as the bytes that remain, is anything if its divisor is close to 0. */
 const anyEstimate = fc.oneof(anySpan, fc.double())
 
-test('timestamps rise, however long the pauses between writes', () => {
-  forAll(fc.array(anySpan), (pauses) => {
+test('timestamps rise, however long the pauses between writes', async () => {
+  await forAll(fc.array(anySpan), (pauses) => {
     const clock = new HybridClock(host)
     let now = START_WALL_TIME
     for (const pause of pauses) {
@@ -48,8 +48,8 @@ test('timestamps rise, however long the pauses between writes', () => {
   })
 })
 
-test("a replica's latency percentile is one of its latencies, however long they are", () => {
-  forAll(fc.array(anySpan, { minLength: 1 }), (samples) => {
+test("a replica's latency percentile is one of its latencies, however long they are", async () => {
+  await forAll(fc.array(anySpan, { minLength: 1 }), (samples) => {
     const latencies = new ReplicaLatencies()
     for (const sample of samples) latencies.record(host, sample, 0)
     expect(samples.map(Math.fround)).toContain(latencies.getPercentile(host, 0))
@@ -57,15 +57,15 @@ test("a replica's latency percentile is one of its latencies, however long they 
 })
 
 test('background work resumes within ten seconds of a pause of the process, however long', async () => {
-  for (const pause of fc.sample(anySpan, { seed: 1, numRuns: 100 })) {
+  for (const pause of await fc.sample(anySpan, { seed: 1, numRuns: 100 })) {
     const time = new ManualClock()
     await new TimeSlicer(time, () => true).forEach([pause], () => time.advance(pause))
     expect(time.now() - pause).toBeLessThan(10_000)
   }
 })
 
-test('the absence of a replica is gossiped with its length', () => {
-  forAll(anyCount, (away) => {
+test('the absence of a replica is gossiped with its length', async () => {
+  await forAll(anyCount, (away) => {
     const tracker = new MissedWriteTracker([])
     tracker.recordMissWhileDown(host, 'shop@2', START_WALL_TIME)
     tracker.onReplicaUp(host, START_WALL_TIME + away)
@@ -74,24 +74,24 @@ test('the absence of a replica is gossiped with its length', () => {
   })
 })
 
-test('the progress of a stream is gossiped whatever its estimates are', () => {
+test('the progress of a stream is gossiped whatever its estimates are', async () => {
   const estimates = { fraction: anyEstimate, bytesLeft: anyEstimate, secondsLeft: anyEstimate }
-  forAll(fc.record({ ...estimates, bytes: anyCount }), (progress) => {
+  await forAll(fc.record({ ...estimates, bytes: anyCount }), (progress) => {
     const stream = { move: 'move', ranges: 2, rangesDone: 1, waitsFor: [], ...progress }
     const bytes = assertDefined(encodeStreamProgress([stream]), 'an entry')
     expect(decodeStreamProgress(bytes)).toMatchObject([{ rangesDone: 1, bytes: progress.bytes }])
   })
 })
 
-test("a storage engine's size is gossiped even if it is not an integer", () => {
-  forAll(anySpan, (size) => {
+test("a storage engine's size is gossiped even if it is not an integer", async () => {
+  await forAll(anySpan, (size) => {
     const facts = [{ key: LOAD_METADATA_KEY, version: 1, value: encodeLoad(size) }]
     expect(getMemberLoad({ facts })).toBe(Math.round(size))
   })
 })
 
-test('repair progress is gossiped with any count, and its times to the minute', () => {
-  forAll(fc.tuple(anyCount, anySpan), ([count, age]) => {
+test('repair progress is gossiped with any count, and its times to the minute', async () => {
+  await forAll(fc.tuple(anyCount, anySpan), ([count, age]) => {
     const hints = [{ hostId: host, count, lastUnhintedMissAt: START_WALL_TIME - age }]
     const bytes = assertDefined(encodeRepairMetadata({ keyspaces: [], hints }), 'an entry')
     const minute = Math.floor((START_WALL_TIME - age) / 60_000) * 60_000
@@ -101,9 +101,9 @@ test('repair progress is gossiped with any count, and its times to the minute', 
   })
 })
 
-test('a forwarder gets the rows of each target, at any replication factor', () => {
+test('a forwarder gets the rows of each target, at any replication factor', async () => {
   const targetCount = fc.integer({ min: 1, max: MAX_FORWARD_TARGETS })
-  forAll(fc.tuple(targetCount, fc.integer({ min: 2, max: 200 })), ([count, rowCount]) => {
+  await forAll(fc.tuple(targetCount, fc.integer({ min: 2, max: 200 })), ([count, rowCount]) => {
     const rows = Array.from({ length: rowCount }, (_, i) => {
       return { kind: 'write', entry: { key: Uint8Array.of(i), value: Uint8Array.of(i) } } as const
     })

@@ -3,7 +3,7 @@
  * the wall clock.
  */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   MAX_CLOCK_AHEAD_MS,
   compareHlcTimes,
@@ -56,13 +56,13 @@ const anyHlcTime: fc.Arbitrary<HlcTime> = fc.record({
   counter: fc.oneof(fc.nat(3), fc.integer({ min: 65_530, max: 65_535 })),
 })
 
-test('each timestamp exceeds all previously issued and observed ones', () => {
+test('each timestamp exceeds all previously issued and observed ones', async () => {
   const step = fc.record({
     wall: fc.nat(MAX_CLOCK_AHEAD_MS),
     seen: anyHlcTime,
     observed: anyHlcTime,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), (steps) => {
       const clock = new HybridClock(self)
       let highest: HlcTime = { millis: 0, counter: 0 }

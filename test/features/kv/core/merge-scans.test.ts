@@ -1,6 +1,6 @@
 /** Compares the merged scan of several stores with a simple map model. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { compareBytes } from '../../../../src/base/byte-order.js'
 import { mergeScans } from '../../../../src/features/kv/core/store/merge-scans.js'
 import type { Entry } from '../../../../src/base/storage.js'
@@ -15,22 +15,18 @@ const anyStores = fc.array(fc.uniqueArray(anyEntry, { selector: ({ key }) => key
 
 test('a merged scan yields the newest version of each row once, in key order', async () => {
   await fc.assert(
-    fc.asyncProperty(
-      anyStores,
-      fc.integer({ min: 1, max: 4 }),
-      async (storeContents, batchSize) => {
-        const newest = new Map<number, number>()
-        for (const { key, millis } of storeContents.flat())
-          newest.set(key, Math.max(millis, newest.get(key) ?? 0))
-        const found: Entry[] = []
-        for await (const each of mergeScans(
-          storeContents.map((store) => scan(store.map(createEntry), batchSize)),
-        ))
-          found.push(each)
-        const expected = [...newest].sort(([a], [b]) => a - b)
-        expect(found).toEqual(expected.map(([key, millis]) => createEntry({ key, millis })))
-      },
-    ),
+    fc.property(anyStores, fc.integer({ min: 1, max: 4 }), async (storeContents, batchSize) => {
+      const newest = new Map<number, number>()
+      for (const { key, millis } of storeContents.flat())
+        newest.set(key, Math.max(millis, newest.get(key) ?? 0))
+      const found: Entry[] = []
+      for await (const each of mergeScans(
+        storeContents.map((store) => scan(store.map(createEntry), batchSize)),
+      ))
+        found.push(each)
+      const expected = [...newest].sort(([a], [b]) => a - b)
+      expect(found).toEqual(expected.map(([key, millis]) => createEntry({ key, millis })))
+    }),
   )
 })
 

@@ -4,7 +4,7 @@
  * read repairs.
  */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { compareBytes } from '../../../../src/base/byte-order.js'
 import { encodeUtf8 } from '../../../../src/base/utf8.js'
 import {
@@ -198,7 +198,7 @@ test('a read never returns an older version than the previous read, at any movem
   let comparedCount = 0
   const numRuns = sample(400, 100)
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.tuple(fc.nat(), perReplica(fc.nat(3)), perReplica(anyBehavior), perReplica(anyBehavior)),
       fc.tuple(fc.constantFrom(...STAGE_PAIRS), level, level),
       async (

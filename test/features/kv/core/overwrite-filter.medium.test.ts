@@ -1,6 +1,6 @@
 /** Tests that a store skips the read before a write only if the read could change nothing. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { setImmediate } from 'node:timers/promises'
 import type { Change, Entry } from '../../../../src/base/storage.js'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
@@ -139,7 +139,7 @@ async function runSteps(steps: readonly Step[], storage: ObservedStorage): Promi
 
 test('skipping reads changes no result and no row, with deletes, fences, watermarks, failed writes, restarts and lost metadata', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(anyStep, { maxLength: 12, size: 'max' }), async (steps) => {
+    fc.property(fc.array(anyStep, { maxLength: 12, size: 'max' }), async (steps) => {
       const withReads = await runSteps(steps, new ObservedStorage())
       expect(await runSteps(steps, new ExclusiveStorage())).toEqual(withReads)
     }),

@@ -1,6 +1,6 @@
 /** Compares the range map of repair watermarks with a simple per-key model under random updates. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { compareBytes } from '../../../../src/base/byte-order.js'
 import { Random } from '../../../../src/base/random.js'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
@@ -26,7 +26,7 @@ const anyChange = fc.record({
 
 test('split ranges inherit their watermarks, equal neighbours merge, and the stored map matches', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(anyChange, { maxLength: 12 }), async (changes) => {
+    fc.property(fc.array(anyChange, { maxLength: 12 }), async (changes) => {
       const storage = new MemoryStorage()
       const model = Array.from({ length: KEY_COUNT }, (): RepairWatermarks => NO_WATERMARKS)
       let map = WatermarkMap.fromEntries([])

@@ -1,6 +1,6 @@
 /** Which replicas a read contacts, when it retries, and what crosses the link. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { assertDefined } from '../../../../src/base/assert.js'
 import { ReplicaLatencies } from '../../../../src/features/kv/core/requests/replica-latencies.js'
 import { LOCAL_ROUND_TRIP_MS, REMOTE_ROUND_TRIP_MS } from './data-cluster/conditions.js'
@@ -31,7 +31,7 @@ test('a read with digests returns and repairs the newest version, wherever it is
   // Versions may share a timestamp and differ only in their last byte.
   const version = fc.option(fc.record({ counter: fc.nat(1), last: fc.constantFrom('a', 'b') }))
   const versions = fc.array(version, { minLength: 4, maxLength: 4 })
-  const check = fc.asyncProperty(versions, async (stored) => {
+  const check = fc.property(versions, async (stored) => {
     const cluster = await startDatacenters([2, 2])
     const key = cluster.getStorageKey('a')
     for (const [i, each] of stored.entries()) {

@@ -1,6 +1,6 @@
 /** Tests the encoding of replica requests and replies. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type {
   ReplicaResponse,
   ReplicaCommand,
@@ -60,27 +60,27 @@ const anyResponse: fc.Arbitrary<ReplicaResponse> = fc.oneof(
 )
 const reply: fc.Arbitrary<ReplicaReply> = fc.record({ answer: anyResponse, moment: anyHlcTime })
 
-test('requests and replies round-trip', () => {
-  fc.assert(
+test('requests and replies round-trip', async () => {
+  await fc.assert(
     fc.property(request, (value) =>
       expect(decodeReplicaRequest(encodeReplicaRequest(value))).toEqual(value),
     ),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(reply, (value) =>
       expect(decodeReplicaReply(encodeReplicaReply(value))).toEqual(value),
     ),
   )
 })
 
-test('random bytes never throw, and truncated or padded requests decode to undefined', () => {
-  fc.assert(
+test('random bytes never throw, and truncated or padded requests decode to undefined', async () => {
+  await fc.assert(
     fc.property(bytes, (garbage) => {
       decodeReplicaRequest(garbage)
       decodeReplicaReply(garbage)
     }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(request, fc.nat(20), (value, cut) => {
       const encoded = encodeReplicaRequest(value)
       expect(decodeReplicaRequest(encoded.slice(0, encoded.length - 1 - cut))).toBeUndefined()

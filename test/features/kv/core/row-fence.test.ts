@@ -1,6 +1,6 @@
 /** Tests which fencing tokens a guarded row accepts, and how two versions of a row merge. */
 import { describe, expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { compareBytes } from '../../../../src/base/byte-order.js'
 import {
   mergeVersions,
@@ -84,8 +84,8 @@ test('an unguarded row has the same encoding as in the released build', () => {
 })
 
 describe('merging row versions', () => {
-  test('is commutative, associative and idempotent', () => {
-    fc.assert(
+  test('is commutative, associative and idempotent', async () => {
+    await fc.assert(
       fc.property(anyVersion, anyVersion, anyVersion, (a, b, c) => {
         expect(mergeVersions(a, b)).toEqual(mergeVersions(b, a))
         expect(mergeVersions(mergeVersions(a, b), c)).toEqual(mergeVersions(a, mergeVersions(b, c)))
@@ -94,8 +94,8 @@ describe('merging row versions', () => {
     )
   })
 
-  test('keeps the newer version, and rejects every token that either version rejected', () => {
-    fc.assert(
+  test('keeps the newer version, and rejects every token that either version rejected', async () => {
+    await fc.assert(
       fc.property(anyVersion, anyVersion, anyFenceToken, (a, b, { lock, token }) => {
         const merged = mergeVersions(a, b)
         const newer = decodeRowVersion(compareBytes(a, b) > 0 ? a : b)

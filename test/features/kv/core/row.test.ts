@@ -1,6 +1,6 @@
 /** Tests the binary encoding of rows, the order of storage keys, and version merging. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { compareBytes } from '../../../../src/base/byte-order.js'
 import {
   pickNewerVersion,
@@ -32,8 +32,8 @@ const anyRow: fc.Arbitrary<Row> = fc.record({
   stamp: anyStamp,
 })
 
-test('a row round-trips through its encoding', () => {
-  fc.assert(
+test('a row round-trips through its encoding', async () => {
+  await fc.assert(
     fc.property(anyRow, (row) => {
       const entry = encodeRowEntry(row)
       expect(decodeRowEntry(entry)).toEqual(row)
@@ -42,7 +42,7 @@ test('a row round-trips through its encoding', () => {
   )
 })
 
-test('malformed rows decode to undefined without throwing', () => {
+test('malformed rows decode to undefined without throwing', async () => {
   const entry = encodeRowEntry({
     keyspace: 'shop',
     key: Uint8Array.of(1),
@@ -54,16 +54,16 @@ test('malformed rows decode to undefined without throwing', () => {
   expect(decodeRowEntry({ ...entry, value: Uint8Array.of(...entry.value, 0) })).toBeUndefined()
   for (let size = 0; size < 13; size++)
     expect(decodeRowEntry({ ...entry, key: entry.key.slice(0, size) })).toBeUndefined()
-  fc.assert(
+  await fc.assert(
     fc.property(anyBytes, fc.uint8Array({ maxLength: 40 }), (key, value) => {
       expect(() => decodeRowEntry({ key, value })).not.toThrow()
     }),
   )
 })
 
-test('storage keys sort by keyspace, then token, then key', () => {
+test('storage keys sort by keyspace, then token, then key', async () => {
   const id = fc.tuple(anyKeyspace, anyBytes)
-  fc.assert(
+  await fc.assert(
     fc.property(id, id, ([space, key], [other, otherKey]) => {
       const expectedOrder =
         (space < other ? -1 : space > other ? 1 : 0) ||
@@ -75,11 +75,11 @@ test('storage keys sort by keyspace, then token, then key', () => {
   )
 })
 
-test("a range's key spans contain a row exactly if the range contains its token", () => {
+test("a range's key spans contain a row exactly if the range contains its token", async () => {
   const minToken = token(-(2n ** 63n))
   const maxToken = token(2n ** 63n - 1n)
   const anyBoundary = fc.oneof(anyToken, fc.constantFrom(minToken, maxToken), anyBytes.map(tokenOf))
-  fc.assert(
+  await fc.assert(
     fc.property(anyBoundary, anyBoundary, anyBytes, anyKeyspace, (left, right, key, keyspace) => {
       const stored = encodeRowKey('shop', key)
       const spans = getRangeSpans('shop', { left, right }).filter(
@@ -97,8 +97,8 @@ test("a range's key spans contain a row exactly if the range contains its token"
   )
 })
 
-test('versions are ordered by time, then counter, then host ID', () => {
-  fc.assert(
+test('versions are ordered by time, then counter, then host ID', async () => {
+  await fc.assert(
     fc.property(anyRow, anyRow, (a, b) => {
       const order =
         a.stamp.millis - b.stamp.millis ||
@@ -112,9 +112,9 @@ test('versions are ordered by time, then counter, then host ID', () => {
   )
 })
 
-test('merging is commutative, associative and idempotent', () => {
+test('merging is commutative, associative and idempotent', async () => {
   const version = anyRow.map((row) => encodeRowEntry(row).value)
-  fc.assert(
+  await fc.assert(
     fc.property(version, version, version, (a, b, c) => {
       expect(pickNewerVersion(a, b)).toEqual(pickNewerVersion(b, a))
       expect(pickNewerVersion(pickNewerVersion(a, b), c)).toEqual(

@@ -3,7 +3,7 @@
  * other replicas to cover every quorum.
  */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { findStreamingRejection } from '../../../../src/features/kv/core/streaming/streaming-source.js'
 import {
   selectNextSource,
@@ -60,10 +60,10 @@ test("each datacenter's quorum must be covered separately", () => {
   expect(next).toEqual({ kind: 'stream', hostId: 'b' })
 })
 
-test('a completed stream includes every quorum write that the source acknowledged, whichever nodes are down', () => {
+test('a completed stream includes every quorum write that the source acknowledged, whichever nodes are down', async () => {
   const all = ['c', 'a', 'b', 'd', 'e']
   const fiveReplicaTask = { source: 'c', others: all.slice(1), quorums: [{ of: all, needed: 3 }] }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.subarray(all), fc.subarray(all, { minLength: 3 }), (down, acknowledged) => {
       const completed = new Set<string>()
       for (;;) {

@@ -3,7 +3,7 @@
  * of arrival order.
  */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { compareBytes } from '../../../../src/base/byte-order.js'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
 import { WATERMARK_KEYS_SPAN } from '../../../../src/features/kv/core/store/repair-watermarks.js'
@@ -40,7 +40,7 @@ const anyWork = fc.array(fc.tuple(fc.boolean(), fc.array(anyEntry, { maxLength: 
 
 test('concurrent merges of batches and sorted runs keep the newest version of each key', async () => {
   await fc.assert(
-    fc.asyncProperty(anyWork, async (work) => {
+    fc.property(anyWork, async (work) => {
       const storage = new MemoryStorage()
       const store = new VersionedStore(storage)
       // Reference model: the greatest value written for each key.

@@ -147,7 +147,7 @@ test('a key of the wrong algorithm is logged and does not replace a working pair
   const { privateKey } = generateKeyPairSync('ed25519')
   const mismatched = {
     ...initialPem,
-    key: String(privateKey.export({ type: 'pkcs8', format: 'pem' })),
+    key: privateKey.export({ type: 'pkcs8', format: 'pem' }),
   }
   const wasLogged = (text: string) => () => logLines.some((each) => each.includes(text))
   await writePemFiles(mismatched)

@@ -3,7 +3,7 @@
  * restart. Invariant: every ring member can decrypt what any other encrypts.
  */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   ENCRYPTION_METADATA_KEY,
   KEY_OFFER_METADATA_KEY,
@@ -103,12 +103,12 @@ const AGENT_INDEXES = [0, 1, 2]
 const CONVERGENCE_ROUNDS = 8
 const ACTIONS = ['step', 'step', 'gossip', 'gossip', 'crash', 'leave', 'start'] as const
 
-test('key rotation converges on one new key in any order, and all agents can always decrypt each other', () => {
+test('key rotation converges on one new key in any order, and all agents can always decrypt each other', async () => {
   const anyActions = fc.array(fc.tuple(fc.nat(2), fc.constantFrom(...ACTIONS)), { maxLength: 40 })
   const anyKnownPairs = fc.subarray(
     AGENT_INDEXES.flatMap((i) => AGENT_INDEXES.map((k) => [i, k] as const)),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(
       anyActions,
       fc.subarray(AGENT_INDEXES, { minLength: 1 }),

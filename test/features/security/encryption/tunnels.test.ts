@@ -12,7 +12,7 @@ test('a TLS session ticket is rejected after its key is removed', async () => {
   const tunnels = new TunnelAcceptor(() => keys)
   const server = createServer((socket) => {
     socket.on('error', () => undefined)
-    socket.once('data', (first) =>
+    socket.once('data', (first: Buffer) =>
       tunnels.accept(socket, first, {
         onStarted: (inner) => void inner.on('data', () => inner.end('heard')),
         onAuthenticated: () => void outcomes.push('authenticated'),
