@@ -11,7 +11,6 @@ import { loadEngine } from '../../src/features/kv/agent/load-engine.js'
 const FILE = 'rows.sqlite'
 const PAGE_BYTES = 4096
 const hasPython = spawnSync('python3', ['-c', 'import sqlite3']).status === 0
-const hasBuiltInSqlite = process.getBuiltinModule('node:sqlite') !== undefined
 const cleanups: (() => unknown)[] = []
 const toKey = (i: number): Buffer => Buffer.from(`key${String(i).padStart(4, '0')}`)
 
@@ -74,7 +73,6 @@ async function countRows(engine: Engine, to: Uint8Array | null = null): Promise<
 
 ;(hasPython ? describe : describe.skip).each(['sqlite.mjs', 'engine.py'])('%s', (name) => {
   const isPython = name === 'engine.py'
-  const testWithoutPort = isPython || hasBuiltInSqlite ? test : test.skip
 
   let python: ChildProcess | undefined
 
@@ -90,7 +88,7 @@ async function countRows(engine: Engine, to: Uint8Array | null = null): Promise<
     return engine
   }
 
-  testWithoutPort('writes during and after a read by another program survive a crash', async () => {
+  test('writes during and after a read by another program survive a crash', async () => {
     const directory = await createRows()
     const engine = await open(directory)
     const reader = await connect(directory, 'BEGIN; SELECT count(*) FROM rows')
@@ -100,7 +98,7 @@ async function countRows(engine: Engine, to: Uint8Array | null = null): Promise<
     expect(await countRows(await open(copyAsAfterCrash(directory)))).toBe(1002)
   })
 
-  testWithoutPort('an interrupted write in a file with a rollback journal is undone', async () => {
+  test('an interrupted write in a file with a rollback journal is undone', async () => {
     const directory = await createRows()
     await connect(directory, 'PRAGMA cache_size = 1; BEGIN; DELETE FROM rows WHERE length(key) > 0')
     expect(await countRows(await open(copyAsAfterCrash(directory)))).toBe(1000)
