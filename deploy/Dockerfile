@@ -1,7 +1,7 @@
 # One agent of Murmuration. In a checkout:
 #   docker build --file deploy/Dockerfile --tag murmur .
 #   docker run --rm murmur agent --help
-FROM node:24-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 WORKDIR /checkout
 COPY . .
 RUN deploy/pack.sh /murmur
@@ -11,7 +11,7 @@ RUN timeout -s KILL 60 node /murmur/dist/murmur-warm-up.js >/dev/null || true
 # The final image has Node but not npm.
 FROM debian:bookworm-slim
 # PID 1 ignores signals until it installs handlers, which takes Node about 0.3 s. tini handles and
-# forwards them from the start. Node 25 and later need libatomic.
+# forwards them from the start. Node needs libatomic.
 RUN apt-get update && apt-get install --yes --no-install-recommends libatomic1 tini \
   && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/log/apt /var/log/*.log /var/cache/ldconfig
 COPY --from=build /usr/local/bin/node /usr/local/bin/

@@ -12,8 +12,7 @@ fail() {
   log "$*" >&2
   exit 1
 }
-check_node_version='const [a, b] = process.versions.node.split("."); process.exitCode = a > 20 || (a == 20 && b >= 19) ? 0 : 1'
-node -e "$check_node_version" 2>/dev/null || fail 'Node 20.19 or later is required'
+node -e 'process.exitCode = parseInt(process.versions.node) >= 26 ? 0 : 1' 2>/dev/null || fail 'Node 26 or later is required'
 command -v systemctl >/dev/null || fail 'systemd is required'
 
 home=/opt/murmur/$release

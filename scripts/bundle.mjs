@@ -53,7 +53,7 @@ export function bundleOptions(entry, startupModules = []) {
     chunkNames: 'chunks/[name]-[hash]',
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     minifyWhitespace: true,
     minifySyntax: true,
     // Coverage needs source maps. Node loads them only with --enable-source-maps.

@@ -13,16 +13,12 @@ export const manifest =
   )
 
 /**
- * @param {string} version such as `20.19.0`
+ * @param {string} version such as `26.15.1`
  * @returns {string | null} an error message, or null if the version is supported
  */
 export function checkNodeVersion(version) {
-  // Only the lowest version counts. `engines` also excludes those that cannot `require` the library.
-  const wanted = manifest.engines.node.replace(/^\D+| .*/g, '')
-  const [major = 0, minor = 0] = version.split('.').map(Number)
-  const [wantedMajor = 0, wantedMinor = 0] = wanted.split('.').map(Number)
-  const enough = major > wantedMajor || (major === wantedMajor && minor >= wantedMinor)
-  return enough
+  const wanted = Number(manifest.engines.node.replace('>=', ''))
+  return Number.parseInt(version) >= wanted
     ? null
     : `Murmuration needs Node ${wanted} or newer, and this is Node ${version}: install a newer one, or a release of Murmuration that brings its own.`
 }

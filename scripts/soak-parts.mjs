@@ -138,7 +138,7 @@ function deployPart() {
   const steps = [
     ...['tools.sh', 'bases.sh', 'release.sh', 'image.sh --build', 'image.sh'],
     ...['chart.sh', 'cases.sh', 'compose.sh', 'hosts.sh', 'bare.sh bookworm', 'bare.sh trixie'],
-    ...['redhat.sh', 'musl.sh', 'arm64.sh', 'checkout.sh'],
+    ...['redhat.sh', 'arm64.sh', 'checkout.sh'],
     ...['postgresql.sh bookworm', 'postgresql.sh trixie'],
   ]
   return {

@@ -63,7 +63,7 @@ function marks(text: string, mark: string): { before: number; after: number }[] 
 
 /** Whether the region contains at least one declaration, and cuts through none. */
 function isWhole(path: string, text: string, from: number, to: number): boolean {
-  const tree = ts.createSourceFile(path, text, ts.ScriptTarget.ES2023, true)
+  const tree = ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true)
   return holdsWhole(tree.statements, tree, from, to)
 }
 

@@ -39,7 +39,7 @@ export async function bundleTests(tests, { coverage }) {
     packages: 'external',
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     sourcemap: true,
     sourcesContent: false,
     metafile: true,

@@ -13,7 +13,7 @@ unpack_archive 1
 check 'on x64 the command fails with a one-line explanation' fails_with 1 'murmur --version' 'Install the build for this architecture'
 remove_hosts
 
-image_with arm64 debian:bookworm-slim 'dpkg --add-architecture arm64; apt-get update; apt-get install qemu-user-static libstdc++6:arm64'
+image_with arm64 debian:bookworm-slim 'dpkg --add-architecture arm64; apt-get update; apt-get install qemu-user-static libatomic1:arm64 libstdc++6:arm64'
 hosts arm64 --interactive --init --uidmap 0:0:65536 --gidmap 0:0:65536 --entrypoint sh
 on_all 'mount -t binfmt_misc none /mnt; grep ^: /usr/lib/binfmt.d/qemu-aarch64.conf >/mnt/register'
 check 'the archive is unpacked' unpack_archive 1

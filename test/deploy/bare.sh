@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the release artifacts on three hosts with only Debian's base system and no outside network:
+# Tests the release artifacts on three hosts with only Debian's base system and libatomic, and no outside network:
 #   bare.sh bookworm|trixie
 # shellcheck source=lib.sh
 . "$(dirname "$0")/lib.sh"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the installation methods that download packages (a checkout, npm and pipx), and `docker
+# Tests the installation from a checkout, with npm and with pipx, and `docker
 # load`. Only the installation has network access. Agents run afterwards, on hosts that mount the
 # same directories.
 # shellcheck source=lib.sh

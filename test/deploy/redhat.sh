@@ -13,7 +13,7 @@ build_userland() { # GLIBC LIBSTDC++ PACKAGES...: in $root
   micromamba create -y -q --always-copy -p "$root-system" -c conda-forge "sysroot_linux-64=$1" "libstdcxx-ng=$2" "libgcc-ng=$2"
   mkdir -p "$root"/{etc,home,opt,root,tmp,var/{lib,tmp},usr/{lib64,sbin,local/bin}}
   find "$root-system/x86_64-conda-linux-gnu/sysroot/lib64/" -maxdepth 1 -name '*.so*' -exec cp -a -t "$root/usr/lib64" {} +
-  cp -L "$root-system"/lib/{libstdc++.so.6,libgcc_s.so.1} "$root/usr/lib64"
+  cp -L "$root-system"/lib/{libatomic.so.1,libstdc++.so.6,libgcc_s.so.1} "$root/usr/lib64"
   rm -rf "$root-system"
   for name in bin sbin lib64; do ln -s usr/$name "$root/$name"; done
   ln -sf bash "$root/usr/bin/sh"
@@ -44,8 +44,8 @@ test_glibc 2.39
 
 hosts redhat-2.39 --interactive --init
 install=$(doc_command docs/install.md 'rpm --upgrade')
-needs() { [ "$(in=/release on 1 "$install 2>&1 || true" | awk '/is needed by/ { print $1 }' | xargs)" = '/bin/sh glibc libstdc++ shadow-utils' ]; }
-check 'the .rpm requires sh, glibc, libstdc++ and shadow-utils' needs
+needs() { [ "$(in=/release on 1 "$install 2>&1 || true" | awk '/is needed by/ { print $1 }' | xargs)" = '/bin/sh glibc libatomic libstdc++ shadow-utils' ]; }
+check 'the .rpm requires sh, glibc, libatomic, libstdc++ and shadow-utils' needs
 # Use --nodeps, because the dependencies were not installed through rpm.
 in=/release check 'the .rpm installs the command and creates its user' on 1 "$install --nodeps; id murmur; murmur --version; rpm --verify --nodeps murmur"
 check 'an agent from the .rpm keeps a row across a restart' row_survives_restart 1

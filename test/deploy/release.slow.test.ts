@@ -39,11 +39,9 @@ function buildArtifacts(TZ: string): ReadonlyMap<string, Buffer> {
   mkdirSync(outputDir)
   const content = join(folder, 'content')
   const env = { ...process.env, TZ }
-  execFileSync('python3', ['scripts/wheel.py', content, outputDir, '1.2.3'], { env })
   const args = [content, join(folder, 'node'), outputDir, '1.2.3', 'x64']
   execFileSync('python3', ['scripts/linux.py', ...args], { env })
-  const wheelArgs = [content, outputDir, '1.2.3', join(folder, 'node'), 'x64']
-  execFileSync('python3', ['scripts/wheel.py', ...wheelArgs], { env })
+  execFileSync('python3', ['scripts/wheel.py', ...args], { env })
   return new Map(readdirSync(outputDir).map((name) => [name, readFileSync(join(outputDir, name))]))
 }
 
@@ -84,7 +82,7 @@ beforeAll(() => {
 afterAll(() => rmSync(folder, { recursive: true }))
 
 testWithPython('release artifacts are byte-identical regardless of time zone and mtimes', () => {
-  const wheel = 'murmuration_cluster-1.2.3-py3-none-any.whl'
+  const wheel = 'murmuration_cluster-1.2.3-py3-none-manylinux_2_28_x86_64.whl'
   expect([...artifacts.keys()]).toEqual(
     expect.arrayContaining(['murmur-1.2.3-linux-x64.tar.gz', 'murmur_1.2.3_amd64.deb', wheel]),
   )
@@ -108,10 +106,10 @@ testWithPython("the tarball's command uses the bundled Node, even through a syml
   expect(readdirSync(native)).toEqual(['linux-x64'])
 })
 
-testWithPython('the portable wheel has the native modules for Linux and macOS only', () => {
-  const wheel = readFileSync(join(outputDir, 'murmuration_cluster-1.2.3-py3-none-any.whl'))
+testWithPython('the wheel has the native modules of its platform only', () => {
+  const wheel = readFileSync(join(outputDir, 'murmuration_cluster-1.2.3-py3-none-manylinux_2_28_x86_64.whl'))
   const variants = wheel.toString('latin1').match(/(?<=\/prebuilds\/)[^/]+/g)
-  expect(new Set(variants)).toEqual(new Set(['darwin-x64+arm64', 'linux-arm64', 'linux-x64']))
+  expect(new Set(variants)).toEqual(new Set(['linux-x64']))
 })
 
 testWithPython('the .deb contains the unit, the command and agent.yaml, but no conffile', () => {
@@ -139,6 +137,8 @@ testWithPython(
     const control = gunzipSync(members.get('control.tar.gz') ?? Buffer.alloc(0)).toString()
     expect(control).toMatch(/^Version: 1\.2\.3~rc\.1$/m)
     expect(control).toMatch(/^Maintainer: .+ <.+@.+>\nInstalled-Size: [1-9]\d*$/m)
+    // dpkg checks this before it stops the agent.
+    expect(control).toMatch(/^Pre-Depends: libatomic1$/m)
     // A conflict would block the upgrade of a working agent, or make apt remove systemd.
     expect(control).not.toMatch(/^(Breaks|Conflicts):/m)
     const checksum = createHash('md5').update('fish').digest('hex')
@@ -162,7 +162,7 @@ testWithPython('the Linux wheel uses the bundled Node and has no dependencies', 
 })
 
 testWithPython('pip uninstalls the code cache that an agent has written', () => {
-  const wheel = join(outputDir, 'murmuration_cluster-1.2.3-py3-none-any.whl')
+  const wheel = join(outputDir, 'murmuration_cluster-1.2.3-py3-none-manylinux_2_28_x86_64.whl')
   const python = join(folder, 'venv/bin/python')
   const pip = (...args: readonly string[]): Buffer =>
     execFileSync('python3', ['-m', 'pip', '--python', python, '--quiet', ...args])

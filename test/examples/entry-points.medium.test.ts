@@ -21,7 +21,7 @@ test.each(SUBPATHS)('the entry point %s has an example that imports it', (subpat
 test.each(SUBPATHS.filter((subpath) => !SLOW_SUBPATHS.includes(subpath)))(
   'the example of the entry point %s prints its result and exits',
   async (subpath) => {
-    const { code } = await transform(readExample(subpath), { loader: 'ts', target: 'node20' })
+    const { code } = await transform(readExample(subpath), { loader: 'ts', target: 'node26' })
     // Inside the package, Node resolves the package's own name through `exports`.
     const { status, stdout, stderr } = spawnSync(process.execPath, ['--input-type=module'], {
       input: code,

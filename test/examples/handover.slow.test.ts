@@ -83,7 +83,7 @@ class Deployment {
     const settings = { name, bind, seeds, dataDir, expect: expected, lockTtl: LOCK_TTL_MS }
     const port = await freePort()
     const args = [program, this.way, `${port}`, JSON.stringify(settings)]
-    // The cache saves a fifth of each start. Node 20 ignores it.
+    // The cache saves a fifth of each start.
     const env = { ...process.env, NODE_COMPILE_CACHE: join(folder, 'cache') }
     const child = spawn(process.execPath, args, { env })
     this.processes.push(child)

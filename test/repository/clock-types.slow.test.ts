@@ -37,7 +37,7 @@ function findMixedClocks(files: readonly string[]): string[] {
   const program = ts.createProgram(files, {
     strict: true,
     module: ts.ModuleKind.NodeNext,
-    lib: ['lib.es2023.d.ts'],
+    lib: ['lib.es2025.d.ts'],
     types: [],
   })
   const checker = program.getTypeChecker()

@@ -19,15 +19,15 @@ function copyToTempDir(...names: readonly string[]): string {
 }
 
 describe('the Node version check', () => {
-  test.each(['20.19.0', '20.20.2', '22.1.0', '24.0.0'])('accepts %s', (version) => {
+  test.each(['26.0.0', '26.15.1', '27.1.0', '100.0.0'])('accepts %s', (version) => {
     expect(checkNodeVersion(version)).toBeNull()
   })
 
-  test.each(['18.20.4', '20.9.0', '20.18.3', '8.0.0'])(
+  test.each(['25.9.0', '24.26.0', '20.19.0', '8.0.0'])(
     'rejects %s with a one-sentence message',
     (version) => {
       expect(checkNodeVersion(version)).toMatch(
-        /^Murmuration needs Node 20\.19 .* Node [\d.]+: .*\.$/,
+        /^Murmuration needs Node 26 .* Node [\d.]+: .*\.$/,
       )
     },
   )

@@ -23,8 +23,8 @@ import { describeVoterShortage, findVoterShortage, VoterWatch } from './agent/vo
 /** The members of `Agent` for locks and leader election. */
 export interface LocksFacade {
   /**
-   * Acquires a cluster-wide lock. `await using` needs TypeScript or Node 24; otherwise call
-   * `lock.release()` in a `finally` block.
+   * Acquires a cluster-wide lock. Without `await using`, call `lock.release()` in a `finally`
+   * block.
    *
    * @example
    *   await using lock = await agent.lock('doc:17', { wait: 2000 })

@@ -11,7 +11,7 @@ import { nodeClasses } from '../../../src/features/recording/core/node-snapshot.
 const FILE = 'src/node/node.ts'
 const COLLECTION = /^(Readonly)?(Array|Map|Set)$/
 
-const program = ts.createProgram([FILE], { strict: true, types: [], lib: ['lib.es2023.d.ts'] })
+const program = ts.createProgram([FILE], { strict: true, types: [], lib: ['lib.es2025.d.ts'] })
 const checker = program.getTypeChecker()
 
 const isPrototypeMember = (node: ts.Node): boolean =>

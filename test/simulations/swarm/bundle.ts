@@ -36,7 +36,7 @@ export async function bundleEntry(
     bundle: true,
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     logLevel: 'error',
     plugins,
     treeShaking,

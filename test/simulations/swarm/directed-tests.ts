@@ -75,7 +75,7 @@ export function traceFunctions(path: string, names: readonly string[]): string {
     }
     ts.forEachChild(node, visit)
   }
-  visit(ts.createSourceFile(path, text, ts.ScriptTarget.ES2023, true))
+  visit(ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true))
   const traced = insertions
     .sort(([a], [b]) => b - a)
     .reduce((all, [offset, added]) => all.slice(0, offset) + added + all.slice(offset), text)

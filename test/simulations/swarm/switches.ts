@@ -101,5 +101,5 @@ function isNode(value: unknown): value is ts.Node {
 }
 
 function parseSource(text: string): ts.SourceFile {
-  return ts.createSourceFile('planted.ts', text, ts.ScriptTarget.ES2023, true)
+  return ts.createSourceFile('planted.ts', text, ts.ScriptTarget.Latest, true)
 }

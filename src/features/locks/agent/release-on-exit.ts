@@ -148,7 +148,7 @@ function spawnHelper(): ChildProcess | undefined {
   }
 }
 
-/** Distributions may append the major version to the name, as in `node-24`. */
+/** Distributions may append the major version to the name, as in `node-26`. */
 function isNodeExecutable(path: string): boolean {
   const [major] = process.versions.node.split('.')
   return new RegExp(`^node(js)?(-?${major})?$`).test(basename(path))
