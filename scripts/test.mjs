@@ -60,8 +60,8 @@ const SLOW = {
 /** @type {Tier} */
 const RELEASE = { ...SLOW, selection: SELECTIONS.release, staticChecks: {} }
 
-/** @type {Omit<Tier, 'selection'>} */
-const PLATFORM = { staticChecks: {}, allowsSkips: false, extraWorkers: EXTRA_WORKERS }
+/** @type {Tier} */
+const PLATFORM = { selection: SELECTIONS.platform, staticChecks: {}, allowsSkips: false, extraWorkers: EXTRA_WORKERS }
 
 /** @type {Map<string, Tier[]>} */
 const TIERS_BY_FLAG = new Map([
@@ -69,9 +69,8 @@ const TIERS_BY_FLAG = new Map([
   ['--quick', [QUICK]],
   ['--slow', [SLOW]],
   ['--release', [RELEASE]],
+  ['--platform', [PLATFORM]],
 ])
-for (const [name, selection] of Object.entries(SELECTIONS))
-  if (selection.isPlatformOnly) TIERS_BY_FLAG.set(`--${name}`, [{ ...PLATFORM, selection }])
 
 const { tiers, filters, jestFlags } = parseArguments(process.argv.slice(2))
 const unmatched = filters.filter((filter) => listTestFiles([filter]).length === 0)
@@ -85,8 +84,7 @@ for (const tier of tiers) {
   const files = await selectTests(tier.selection, listTestFiles(filters))
   if (files.length > 0) selections.push({ tier, files })
 }
-const mayRunNothing = jestFlags.includes('--passWithNoTests')
-if (selections.length === 0 && !mayRunNothing) {
+if (selections.length === 0) {
   console.error(`Only another tier has such tests. Run: npm run test:all -- ${filters.join(' ')}`)
   process.exit(2)
 }
@@ -98,7 +96,7 @@ const failureNames = []
 for (const { tier, files } of selections)
   await Promise.all([runTests(tier, files), filters.length === 0 && runStaticChecks(tier)])
 
-if (totals.passed + totals.failed + totals.skipped === 0 && !mayRunNothing) {
+if (totals.passed + totals.failed + totals.skipped === 0) {
   failureNames.push('no test was run')
   totals.failed++
 }

@@ -1,10 +1,6 @@
 /**
- * Selects the tests whose result can depend on the version of Node: those that can reach sockets,
- * disks, processes or threads. The golden traces and the released interfaces are among them, because
- * they read their fixtures from disk.
- *
- * The other tests only compute. The type check confines their code to ES2023 and to the API of the
- * oldest supported Node.
+ * Selects the tests that can reach sockets, disks, processes or threads, into which the soak injects
+ * stalls. The other tests only compute.
  */
 import { build } from 'esbuild'
 import { root } from '../run.mjs'

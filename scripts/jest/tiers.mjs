@@ -1,35 +1,14 @@
-/** Selects test files by tier, and for the other versions of Node. test/README.md describes both. */
+/** Selects test files by tier. test/README.md describes the tiers. */
 
 /**
  * @typedef {{ includes: (path: string) => boolean, isPlatformOnly: boolean }} Selection paths are
- *   relative to the project. `isPlatformOnly` keeps only the files whose result can depend on the
- *   version of Node
+ *   relative to the project. `isPlatformOnly` keeps only the files that use real sockets, disks or
+ *   processes
  */
-
-/**
- * The tests that a landing runs on every version of Node: a real cluster, the protocol traces, and
- * the code that is closest to Node's sockets, processes and ciphers.
- */
-const EVERY_NODE_FOLDERS = [
-  ...['end-to-end', 'golden', 'compose', 'membership'],
-  ...['agent/net', 'agent/process', 'features/security'],
-]
-/** Voters on different versions of Node must plan the same bytes. */
-const RELEASED_PLANNER = 'test/released/planner.medium.test.ts'
 
 /** @param {string} path */
 function getKind(path) {
   return /\.(medium|slow|release)\.test\.ts$/.exec(path)?.[1] ?? 'quick'
-}
-
-/** @param {string} path */
-function runsOnEveryNode(path) {
-  return EVERY_NODE_FOLDERS.some((folder) => path.startsWith(`test/${folder}/`))
-}
-
-/** @param {string} path */
-function runsOnOldestNodeAtLanding(path) {
-  return getKind(path) === 'quick' || runsOnEveryNode(path) || path === RELEASED_PLANNER
 }
 
 /**
@@ -40,24 +19,12 @@ function defineTier(...kinds) {
   return { includes: (path) => kinds.includes(getKind(path)), isPlatformOnly: false }
 }
 
-/**
- * @param {(path: string) => boolean} isWanted
- * @returns {Selection}
- */
-function definePlatformSelection(isWanted) {
-  const portable = defineTier('quick', 'medium')
-  return { includes: (path) => portable.includes(path) && isWanted(path), isPlatformOnly: true }
-}
-
-/** `npm test -- --NAME` runs the selection of that name. .ci/stages.tsv lists those that CI runs. */
+/** `npm test -- --NAME` runs the selection of that name. */
 export const SELECTIONS = {
   quick: defineTier('quick'),
   slow: defineTier('medium', 'slow'),
   release: defineTier('release'),
-  platform: definePlatformSelection(() => true),
-  'oldest-node': definePlatformSelection(runsOnOldestNodeAtLanding),
-  'oldest-node-release': definePlatformSelection((path) => !runsOnOldestNodeAtLanding(path)),
-  'newest-node': definePlatformSelection(runsOnEveryNode),
+  platform: { ...defineTier('quick', 'medium'), isPlatformOnly: true },
 }
 
 /**

@@ -12,28 +12,12 @@ const portable = sources.filter(({ path }) => /(?<!\.slow|\.release)\.test\.ts$/
 const testFiles = sources.map(({ path }) => path).filter((path) => path.endsWith('.test.ts'))
 const readme = readFileSync('test/README.md', 'utf8')
 
-/** Returns the files of the stages on a version of Node, before platform files are selected. */
-function listFilesOn(node: string, runs = ['landing', 'release']): string[] {
-  const stages = readFileSync('.ci/stages.tsv', 'utf8').trim().split('\n')
-  return stages
-    .map((line) => line.split('\t'))
-    .filter(([run = '', version]) => version === node && runs.includes(run))
-    .map(([, , name]) => SELECTIONS[name as keyof typeof SELECTIONS])
-    .filter(({ isPlatformOnly }) => node !== 'recommended' || !isPlatformOnly)
-    .flatMap(({ includes }) => testFiles.filter(includes))
-    .sort()
+function listFiles(...tiers: readonly (keyof typeof SELECTIONS)[]): string[] {
+  return tiers.flatMap((tier) => testFiles.filter(SELECTIONS[tier].includes)).sort()
 }
 
-test('every test file runs once on the recommended Node, at a landing or for a release', () => {
-  expect(listFilesOn('recommended')).toEqual(testFiles.toSorted())
-})
-
-test('every portable file that can depend on Node runs once on the oldest, and those of some folders on the newest', () => {
-  const paths = portable.map(({ path }) => path).sort()
-  expect(listFilesOn('oldest')).toEqual(paths)
-  const folders =
-    /^test\/(end-to-end|golden|compose|membership|agent\/(net|process)|features\/security)\//
-  expect(listFilesOn('newest', ['landing'])).toEqual(paths.filter((path) => folders.test(path)))
+test('every test file is in exactly one tier', () => {
+  expect(listFiles('quick', 'slow', 'release')).toEqual(testFiles.toSorted())
 })
 
 test('a landing runs the swarms, the judge, real clusters, the released builds, the package and the course', () => {
@@ -45,7 +29,7 @@ test('a landing runs the swarms, the judge, real clusters, the released builds, 
     'test/deploy/packed.slow.test.ts',
     'test/book/course.slow.test.ts',
   ]
-  expect(listFilesOn('recommended', ['landing'])).toEqual(expect.arrayContaining(required))
+  expect(listFiles('quick', 'slow')).toEqual(expect.arrayContaining(required))
 })
 
 test(`at most ${MAX_FILES_OUTSIDE_CI} test files stay outside CI, and test/README.md lists them`, () => {
@@ -63,7 +47,7 @@ test('no portable test can skip itself on another machine', () => {
   expect(skipping.map(({ path }) => path)).toEqual([])
 })
 
-test('the oldest Node runs the golden traces, the released interfaces and a real cluster, but no pure computation or simulation', async () => {
+test('the platform files include the golden traces, the released interfaces and a real cluster, but no pure computation or simulation', async () => {
   const required = portable
     .map(({ path }) => path)
     .filter((path) => /^test\/(golden|released|end-to-end)\//.test(path))
