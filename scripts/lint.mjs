@@ -96,10 +96,6 @@ const plugin = {
       'MemberExpression[property.name=/^(toLocale|localeCompare)/]': 'it depends on the machine',
       ForInStatement: FOR_IN_MESSAGE,
     }),
-    'lasting-signals': createRule({
-      "MemberExpression[object.name='AbortSignal'][property.name='any']":
-        'it loses a timeout signal on garbage collection: use anySignal of src/client',
-    }),
     'file-paths': createRule({
       "MemberExpression[property.name='pathname'] > NewExpression.object:has(MetaProperty)":
         'a URL escapes spaces and other characters of a path: use fileURLToPath of node:url',

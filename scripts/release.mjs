@@ -84,7 +84,11 @@ async function buildFromScratch() {
  */
 function downloadNode(processor, integrity) {
   const name = `node-linux-${processor}`
-  run('npm', ['pack', '--silent', `${name}@${BUNDLED_NODE.version}`, '--pack-destination', work], work)
+  run(
+    'npm',
+    ['pack', '--silent', `${name}@${BUNDLED_NODE.version}`, '--pack-destination', work],
+    work,
+  )
   const file = join(work, `${name}-${BUNDLED_NODE.version}.tgz`)
   const found = `sha512-${createHash('sha512').update(readFileSync(file)).digest('base64')}`
   if (found !== integrity) throw new Error(`${name} does not match its pinned checksum`)

@@ -61,7 +61,12 @@ const SLOW = {
 const RELEASE = { ...SLOW, selection: SELECTIONS.release, staticChecks: {} }
 
 /** @type {Tier} */
-const PLATFORM = { selection: SELECTIONS.platform, staticChecks: {}, allowsSkips: false, extraWorkers: EXTRA_WORKERS }
+const PLATFORM = {
+  selection: SELECTIONS.platform,
+  staticChecks: {},
+  allowsSkips: false,
+  extraWorkers: EXTRA_WORKERS,
+}
 
 /** @type {Map<string, Tier[]>} */
 const TIERS_BY_FLAG = new Map([

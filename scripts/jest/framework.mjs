@@ -27,7 +27,7 @@ const { default: circus } = load('jest-circus/runner')
 
 /** @type {object} */
 const hooks = load('node:async_hooks')
-/** A full descriptor is needed, because the property is a getter from Node 24 on. */
+/** A full descriptor is needed, because the property is a getter. */
 const originalDescriptor = {
   value: AsyncLocalStorage,
   configurable: true,

@@ -3,7 +3,6 @@
  * ranges: after a store connects, after a ring change, and every twelve hours. They do not see a
  * write fail on a store that stays connected, so its coordinator tells that store where to look.
  */
-import { anySignal } from '../client/any-signal.js'
 import type { AgentTask } from './agent-link.js'
 import type { LocalRows } from './local-rows.js'
 import type { MissedIntervals, MissedWriteTable } from './missed-writes.js'
@@ -92,7 +91,7 @@ export class StoreCatchUp {
 
   private async tryToNotify(entry: MissedIntervals, signal: AbortSignal): Promise<boolean> {
     const { hostId: to, keyspace, intervals } = entry
-    const timeout = anySignal([signal, this.deps.runtime.timeout(NOTICE_TIMEOUT_MS)])
+    const timeout = AbortSignal.any([signal, this.deps.runtime.timeout(NOTICE_TIMEOUT_MS)])
     try {
       // With epoch 0, a store accepts the notice even while it cannot reach its agent.
       await this.deps.call({ kind: 'missed', to, epoch: 0, keyspace, intervals }, timeout)

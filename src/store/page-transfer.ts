@@ -3,7 +3,6 @@
  * sender of a request describes one local page: first by digests, then by the versions in the
  * buckets that differ.
  */
-import { anySignal } from '../client/any-signal.js'
 import type { LocalRows, PageSource, ScannedPage } from './local-rows.js'
 import {
   ALL_BUCKETS,
@@ -105,7 +104,7 @@ export class PageTransfer {
       await runtime.sleep(Math.max(1, this.resumeAt - runtime.now()), signal)
     signal.throwIfAborted()
     const timeout = runtime.timeout(PAGE_TIMEOUT_MS)
-    const reply = await this.call(request, anySignal([signal, timeout]))
+    const reply = await this.call(request, AbortSignal.any([signal, timeout]))
     signal.throwIfAborted()
     const bytes = getRowBytes('rows' in request ? request.rows : (reply.rows ?? []))
     this.pause(Math.max(this.throttle.charge(bytes, runtime.now()), reply.pauseMs ?? 0))

@@ -1,6 +1,5 @@
 /** A replicated store on the ring, made from the builder's storage and transport. */
 import { DEFAULT_API } from '../client/address.js'
-import { anySignal } from '../client/any-signal.js'
 import { runChecksIfAsked } from './builder-checks.js'
 import { FollowedAgent } from './followed-agent.js'
 import type { RowStorage, StoreTransport } from './row-storage.js'
@@ -60,7 +59,7 @@ export class ReplicatedStore implements StoreKeyspace {
    */
   async run(signal: AbortSignal = new AbortController().signal): Promise<void> {
     const stop = new AbortController()
-    const running = anySignal([signal, stop.signal])
+    const running = AbortSignal.any([signal, stop.signal])
     this.claimAgent(running)
     try {
       await runChecksIfAsked(this.options)

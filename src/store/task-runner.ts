@@ -1,5 +1,4 @@
 /** Runs the tasks that the agent sends, and confirms them. */
-import { anySignal } from '../client/any-signal.js'
 import type { StoreProgress } from '../client/client.js'
 import type { AgentLink, AgentTask } from './agent-link.js'
 import type { StoreCatchUp } from './catch-up.js'
@@ -72,7 +71,7 @@ export class TaskRunner {
     const status: StreamStatus = { rangesDone: 0, bytes: 0 }
     const controller = new AbortController()
     this.running.add({ task, status, controller })
-    const signal = anySignal([stop, controller.signal])
+    const signal = AbortSignal.any([stop, controller.signal])
     const attempt = (): Promise<void> =>
       this.moveRanges(task, status, signal).catch((error: unknown) => {
         status.error = describeFailure(error)
@@ -100,7 +99,7 @@ export class TaskRunner {
   /** A round is not retried, because the agent starts another. */
   private async compare(round: TaskOf<'promise'>, stop: AbortSignal): Promise<void> {
     const { client, routing, catchUp, runtime } = this.deps
-    const signal = anySignal([stop, runtime.timeout(ROUND_TIMEOUT_MS)])
+    const signal = AbortSignal.any([stop, runtime.timeout(ROUND_TIMEOUT_MS)])
     await this.waitUntilServing(signal)
     const { reached, errors } = await catchUp.compare(round, signal)
     await confirm(client.compared(round.round, reached))

@@ -107,7 +107,9 @@ testWithPython("the tarball's command uses the bundled Node, even through a syml
 })
 
 testWithPython('the wheel has the native modules of its platform only', () => {
-  const wheel = readFileSync(join(outputDir, 'murmuration_cluster-1.2.3-py3-none-manylinux_2_28_x86_64.whl'))
+  const wheel = readFileSync(
+    join(outputDir, 'murmuration_cluster-1.2.3-py3-none-manylinux_2_28_x86_64.whl'),
+  )
   const variants = wheel.toString('latin1').match(/(?<=\/prebuilds\/)[^/]+/g)
   expect(new Set(variants)).toEqual(new Set(['linux-x64']))
 })

@@ -26,9 +26,7 @@ describe('the Node version check', () => {
   test.each(['25.9.0', '24.26.0', '20.19.0', '8.0.0'])(
     'rejects %s with a one-sentence message',
     (version) => {
-      expect(checkNodeVersion(version)).toMatch(
-        /^Murmuration needs Node 26 .* Node [\d.]+: .*\.$/,
-      )
+      expect(checkNodeVersion(version)).toMatch(/^Murmuration needs Node 26 .* Node [\d.]+: .*\.$/)
     },
   )
 })

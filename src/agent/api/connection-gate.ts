@@ -77,8 +77,9 @@ export class ConnectionGate {
       if (!this.limiter.admit(socket)) socket.setTimeout(OVER_LIMIT_TIMEOUT_MS)
       socket.on('close', () => {
         this.limiter.remove(socket)
+        // Otherwise a pipelined response never emits `close`, and its locks and streams leak.
         for (const response of this.pipelined)
-          if (response.req.socket === socket) this.closePipelined(response)
+          if (response.req.socket === socket) response.destroy()
       })
     })
     const listener: RequestListener = (request, response) => {
@@ -131,18 +132,6 @@ export class ConnectionGate {
     for (const response of this.inFlight.values())
       if (!response.headersSent) response.setHeader('connection', 'close')
     for (const socket of this.limiter.idleConnections) this.closeRetryably(socket)
-  }
-
-  /**
-   * Makes a pipelined response emit `close` exactly once after its connection has closed. Node 24
-   * emits the event in the next tick. Older versions never do, so the response's locks and streams
-   * would leak.
-   */
-  private closePipelined(response: ServerResponse): void {
-    response.destroy()
-    process.nextTick(() => {
-      if (this.pipelined.has(response)) response.emit('close')
-    })
   }
 
   private handleClientError(error: NodeJS.ErrnoException, socket: Duplex): void {

@@ -1,6 +1,4 @@
 /** Node's HTTP server, and a graceful shutdown that does not drop accepted connections. */
-import type * as Http from 'node:http'
-import { createRequire } from 'node:module'
 import type { Server } from 'node:http'
 import type { Server as SecureServer } from 'node:https'
 import { Server as PortServer } from 'node:net'
@@ -10,11 +8,10 @@ import type { Millis } from '../../base/machine.js'
 export type WebServer = Server | SecureServer
 
 /**
- * Not an `import`, which would evaluate every export of `node:http`. From Node 22 on, some of those
- * load `fetch`, which costs 12 MiB per agent. Node 21 to 22.2 lack `process.getBuiltinModule`.
+ * Not an `import`, which would evaluate every export of `node:http`. Some of those load `fetch`,
+ * which costs 12 MiB per agent.
  */
-const requireBuiltin: (name: 'node:http') => typeof Http = createRequire(process.execPath)
-export const { createServer, maxHeaderSize } = requireBuiltin('node:http')
+export const { createServer, maxHeaderSize } = process.getBuiltinModule('node:http')
 
 /** How long a closed server keeps serving existing connections. */
 export const CLOSE_GRACE_MS: Millis = 100

@@ -9,7 +9,7 @@ export interface FileSystemStats {
   readonly bavail: number
   /** The preferred I/O block size. On virtiofs and FUSE it is much larger than a fragment. */
   readonly bsize: number
-  /** The fragment size in bytes. Available from Node 24. */
+  /** The fragment size in bytes. Node 26.0 does not report it. */
   readonly frsize?: number
 }
 

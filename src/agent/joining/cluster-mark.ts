@@ -9,7 +9,7 @@ import { connect, createServer } from 'node:net'
 import { errorCodes } from '../../base/error-details.js'
 import type { Address } from '../../base/machine.js'
 
-/** Node.js 20 pads the name to this length and Node.js 24 does not, so they would miss each other. */
+/** An agent of 0.12.0 may run on Node.js 20, which pads the name to this length. Node.js 26 does not. */
 const SOCKET_NAME_BYTES = 108
 
 /** Does nothing where that is impossible, as in some sandboxes. Returns what removes the marks. */

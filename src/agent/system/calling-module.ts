@@ -1,11 +1,6 @@
 /** Identifies the module that called a function, from V8's call sites. */
 import { unescape } from 'node:querystring'
-import util from 'node:util'
-import * as v from 'valibot'
-
-/** Node.js 20 lacks this function. There, only a new URL or a changed source shows a reload. */
-const getCallSites: unknown = Reflect.get(util, 'getCallSites')
-const CallSitesSchema = v.array(v.object({ scriptId: v.string() }))
+import { getCallSites } from 'node:util'
 
 export interface CallingModule {
   /** Its path or URL, without the query that loaders add to bypass their cache. */
@@ -35,9 +30,7 @@ export function findCallingModule(): CallingModule | undefined {
   }
   const url = site?.getScriptNameOrSourceURL()
   if (!url) return undefined
-  const sites: unknown =
-    typeof getCallSites === 'function' ? Reflect.apply(getCallSites, util, [OWN_FRAMES + 1]) : []
-  const scriptId = v.is(CallSitesSchema, sites) ? sites[OWN_FRAMES]?.scriptId : undefined
+  const scriptId = getCallSites(OWN_FRAMES + 1)[OWN_FRAMES]?.scriptId
   const evaluation = [url, site?.getScriptHash(), scriptId].join(' ')
   // A bundler may load a file by its path at first, and by its URL after an edit.
   const file = url.startsWith('file:///')

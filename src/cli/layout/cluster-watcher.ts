@@ -8,7 +8,6 @@ import { escapeDeep } from '../../base/escape-text.js'
 import type { ClusterStatus } from '../../reports/status.js'
 import { callAgent, isAgentUnavailable, shortUrl } from '../client/api.js'
 import { followAgent, type FollowAgentOptions } from '../client/follow.js'
-import { anySignal } from '../../client/any-signal.js'
 import { abortableSleep } from '../../client/when-aborted.js'
 import { NodeNames, parseDisplayEvent, type DisplayEvent } from './event-text.js'
 
@@ -93,7 +92,7 @@ class ClusterWatcher {
   private async listenTo(url: string): Promise<void> {
     const { onEvent } = this.options
     this.stream = { url, abandon: new AbortController() }
-    const stop = anySignal([this.options.stop, this.stream.abandon.signal])
+    const stop = AbortSignal.any([this.options.stop, this.stream.abandon.signal])
     try {
       const lastEventId = await this.findStartEventId(url)
       for await (const streamed of this.followEvents(url, { lastEventId, stop })) {

@@ -11,13 +11,13 @@ const noStatCommand = (): Promise<number> => Promise.reject(new Error('stat: not
 
 test.each([
   {
-    scenario: 'virtiofs with Node 24',
+    scenario: 'virtiofs with Node 26.15',
     statfs: { bavail: 100, bsize: MIB, frsize: 4096 },
     getFragmentSize: noStatCommand,
     freeBytes: 409_600,
   },
   {
-    scenario: 'virtiofs with Node 20',
+    scenario: 'virtiofs with Node 26.0',
     statfs: { bavail: 100, bsize: MIB },
     getFragmentSize: () => Promise.resolve(4096),
     freeBytes: 409_600,

@@ -1,6 +1,5 @@
 /** Leader election: acquires a lock repeatedly, and runs a function while holding it. */
 import type { Millis } from '../../../base/machine.js'
-import { anySignal } from '../../../client/any-signal.js'
 import { onAbort } from '../../../client/when-aborted.js'
 import { WORK_STOP_MS } from '../../../cluster/lock-durations.js'
 import { deferred, sleepUnlessAborted } from '../../../agent/system/deferred.js'
@@ -54,7 +53,7 @@ async function runTerm(
   run: LeaderRun,
   signal: AbortSignal | undefined,
 ): Promise<boolean> {
-  const termSignal = signal === undefined ? lock.signal : anySignal([lock.signal, signal])
+  const termSignal = signal === undefined ? lock.signal : AbortSignal.any([lock.signal, signal])
   const timers = host.scope.child(NO_WAIT)
   const afterAbort = (aborted: AbortSignal, delayMs: Millis, task: () => void): void => {
     if (aborted.aborted) timers.after(delayMs, task)

@@ -10,7 +10,6 @@
  */
 import type { Millis } from '../../../base/machine.js'
 import type { ServiceClock } from '../../../base/timers.js'
-import { anySignal } from '../../../client/any-signal.js'
 import {
   Condition,
   deferred,
@@ -212,7 +211,7 @@ export class LocalShard {
     const calledAt = this.clock.now()
     // oxlint-disable-next-line murmur/scoped -- public interface: `ShardLease.signal`
     const overdue = new AbortController()
-    const signal = anySignal([unassigned, lock.signal, overdue.signal])
+    const signal = AbortSignal.any([unassigned, lock.signal, overdue.signal])
     let abortedAt = signal.aborted ? calledAt : Infinity
     signal.addEventListener('abort', () => (abortedAt = this.clock.now()), { once: true })
     const cancelAbort = this.clock.after(START_TIMEOUT_MS, () => {
