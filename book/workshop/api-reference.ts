@@ -2,7 +2,6 @@
 import * as v from 'valibot'
 import { EVENT_DESCRIPTIONS } from '../../src/agent/events/event-descriptions.js'
 import { EVENT_DEFINITIONS } from '../../src/agent/events/events.js'
-import { groupBy } from '../../src/base/group-by.js'
 import {
   getRequiredRole,
   type MediaBody,
@@ -52,7 +51,7 @@ function renderRoute(
       ? `${heading}: \`${each.media}\`.`
       : renderFields(`${heading} (\`${each.media}\`)`, each.of)
   }
-  const statusesByBody = groupBy(Object.entries(responses), ([, bodies]) => bodies)
+  const statusesByBody = Map.groupBy(Object.entries(responses), ([, bodies]) => bodies)
   const blocks = [
     description ?? '',
     query === undefined ? '' : renderFields('Parameters', v.object(query)),

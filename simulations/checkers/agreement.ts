@@ -4,7 +4,6 @@
  * loss, a difference that has only just arisen is excused, see `passing-differences.ts`. If links are
  * cut or lose most packets for the whole run, each side must agree on all but the running nodes of the other sides.
  */
-import { groupBy } from '../../src/base/group-by.js'
 import type { Millis } from '../../src/base/machine.js'
 import type { Node } from '../../src/node/node.js'
 import { SELF, type MemberIndex, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
@@ -98,7 +97,7 @@ export function findLiveNodes(hosts: readonly VirtualHost[]): LiveNode[] {
 
 /** Returns the live nodes of each cluster. */
 export function findLiveClusters(hosts: readonly VirtualHost[]): LiveNode[][] {
-  return [...groupBy(findLiveNodes(hosts), ({ host }) => getClusterKey(host)).values()]
+  return [...Map.groupBy(findLiveNodes(hosts), ({ host }) => getClusterKey(host)).values()]
 }
 
 /** Equal for the hosts of one cluster, which are those with the same seeds. */

@@ -3,7 +3,6 @@
  * still valid, so these cause warnings instead of errors.
  */
 import { findClosestName } from '../../src/base/closest-name.js'
-import { groupBy } from '../../src/base/group-by.js'
 import type { Millis } from '../../src/base/machine.js'
 import type { FaultStep } from '../engine/fault.js'
 import {
@@ -69,7 +68,7 @@ export function listIdleLinkSettings({ nodes, links, steps }: NetworkDescription
 type CandidateLookup = (selector: LinkSelector) => readonly LocatedNode[]
 
 function indexNodes(nodes: readonly LocatedNode[]): CandidateLookup {
-  const byDatacenter = groupBy(nodes, ({ dc }) => dc)
+  const byDatacenter = Map.groupBy(nodes, ({ dc }) => dc)
   const byName = new Map(nodes.map((node) => [node.name, node]))
   return ({ between, from, to }) => {
     if (from && to) return [...new Set([...from, ...to])].flatMap((name) => byName.get(name) ?? [])

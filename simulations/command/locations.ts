@@ -1,5 +1,4 @@
 /** Lets the faults and links of a scenario file name a datacenter or a rack in place of its nodes. */
-import { groupBy } from '../../src/base/group-by.js'
 import type { PlannedNode } from '../engine/scenario.js'
 
 /** The fields of a fault or link that list nodes. `sides` is a list of such lists. */
@@ -24,7 +23,7 @@ export function indexLocations(nodes: readonly PlannedNode[]): Locations {
     ({ dc }) => dc,
     ({ name }) => name,
   ]
-  const groups = getKeys.flatMap((getKey) => [...groupBy(nodes, getKey)])
+  const groups = getKeys.flatMap((getKey) => [...Map.groupBy(nodes, getKey)])
   return new Map(groups.map(([key, members]) => [key, members.map(({ name }) => name)]))
 }
 

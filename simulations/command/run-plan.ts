@@ -1,6 +1,5 @@
 /** Executes simulation runs for the command line, with a progress display and Ctrl-C. */
 import { at } from '../../src/base/assert.js'
-import { groupBy } from '../../src/base/group-by.js'
 import { errorCodes } from '../../src/base/error-details.js'
 import type { CommandContext } from '../../src/cli/command-context.js'
 import { CommandFailure, usageError } from '../../src/cli/failure.js'
@@ -112,7 +111,7 @@ export async function runBatch(
 /** Returns the first message of each kind. */
 export function listWarnings(runs: readonly Pick<RunResult, 'warnings'>[]): string[] {
   const all = runs.flatMap(({ warnings = [] }) => warnings)
-  return [...groupBy(all, ({ code }) => code).values()].map((alike) => at(alike, 0).message)
+  return [...Map.groupBy(all, ({ code }) => code).values()].map((alike) => at(alike, 0).message)
 }
 
 /** Returns the results of the protocols to which a measure applies. */

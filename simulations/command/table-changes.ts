@@ -1,5 +1,4 @@
 /** Estimates how much of the member tables a scenario changes, because only unchanged entries are shared. */
-import { groupBy } from '../../src/base/group-by.js'
 import type { Millis } from '../../src/base/machine.js'
 import { exp } from '../../src/base/math.js'
 import { typicalDelay } from '../engine/delay.js'
@@ -95,7 +94,7 @@ function computeSeparatedFraction(scenario: Scenario): number {
 function computeSuspectedFraction(scenario: Scenario): number {
   const { nodes, links, graph } = scenario
   if (graph !== undefined) return 1
-  const sizes = groupBy(nodes, ({ dc }) => dc)
+  const sizes = Map.groupBy(nodes, ({ dc }) => dc)
   const toShare = (list: readonly unknown[] = nodes): number => list.length / nodes.length
   /** The expected suspicions of a member. A probe must fail directly and through three others. */
   const countSuspicions = ({ between, from, to }: LinkSelector, loss: number, span: Millis) => {

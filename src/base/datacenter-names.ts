@@ -2,11 +2,10 @@
  * Datacenter names are case-sensitive, as in Cassandra. Two names that differ only in case are
  * almost always a typing error, which makes a second datacenter that no keyspace uses.
  */
-import { groupBy } from './group-by.js'
 
 /** Returns each group of distinct names that differ only in case, sorted. */
 export function findCaseVariants(names: readonly string[]): string[][] {
-  const groups = groupBy([...new Set(names)].sort(), (name) => name.toLowerCase())
+  const groups = Map.groupBy([...new Set(names)].sort(), (name) => name.toLowerCase())
   return [...groups.values()].filter((group) => group.length > 1)
 }
 

@@ -2,7 +2,6 @@
  * Queries for operators: lists the held locks, and shows each voter's state of one lock. A query
  * goes to all voters, and combines their replies (`acceptor-reports.ts`).
  */
-import { groupBy } from '../base/group-by.js'
 import { NEVER, type Millis } from '../base/machine.js'
 import { utf8Length } from '../base/utf8.js'
 import type { HostId } from '../gossip/identity.js'
@@ -137,7 +136,7 @@ function mergePages(replies: Iterable<InspectionReply>): {
   const next = ends.sort()[0] ?? null
   const locks = lists.flatMap((list) => list.locks)
   const covered = next === null ? locks : locks.filter(({ name }) => name <= next)
-  return { grants: groupBy(covered, ({ name }) => name), next }
+  return { grants: Map.groupBy(covered, ({ name }) => name), next }
 }
 
 /**

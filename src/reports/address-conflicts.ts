@@ -5,7 +5,6 @@
  * A shared address alone proves nothing, because a new node often takes over that of a dead one.
  * So one node must have shown a sign of life while the other was running.
  */
-import { groupBy } from '../base/group-by.js'
 import type { Address, WallMillis } from '../base/machine.js'
 import type { HostId } from '../gossip/identity.js'
 import { isLiveMember } from '../gossip/member-status.js'
@@ -32,7 +31,7 @@ export function findAddressConflicts(
     return times.some((time) => upSince < time && time < lastHeardAt)
   }
   const listed = members.filter(({ gone }) => gone === null)
-  return [...groupBy(listed, ({ address }) => address)].flatMap(([address, sharing]) => {
+  return [...Map.groupBy(listed, ({ address }) => address)].flatMap(([address, sharing]) => {
     const conflicting = sharing.filter((one) =>
       sharing.some((other) => ranAlongside(one, other) || ranAlongside(other, one)),
     )

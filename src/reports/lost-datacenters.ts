@@ -1,6 +1,5 @@
 /** Recognizes datacenters in which every member is down, and advises on them as a whole. */
 import type { AdvisedStep } from '../base/advice.js'
-import { groupBy } from '../base/group-by.js'
 import { compareNatural } from '../base/natural-order.js'
 import type { HostId } from '../gossip/identity.js'
 import type { RecordMember, RingRecord } from '../cluster/record/record.js'
@@ -31,7 +30,7 @@ export function findDownDatacenters(
   )
   const isDown = ({ hostId }: RecordMember): boolean =>
     down.has(hostId) && !departing.includes(hostId)
-  return [...groupBy(all, ({ dc }) => dc)]
+  return [...Map.groupBy(all, ({ dc }) => dc)]
     .map(([dc, members]) => ({ dc, members }))
     .filter(({ members }) => members.every(isDown))
     .filter(({ members }) => members.length > 1 || quorumLoss === 'voters')

@@ -4,7 +4,6 @@
  * count, because ring changes, locks and streaming use only direct links.
  */
 import { getOrCompute } from '../base/cache.js'
-import { groupBy } from '../base/group-by.js'
 import type { HostId } from '../gossip/identity.js'
 import { majority } from '../cluster/record/record.js'
 import type { Availability } from './availability.js'
@@ -79,11 +78,13 @@ function isLossTo({ observers, missed }: Viewpoint, hostId: HostId): boolean {
 
 /** Returns, for each member, the viewpoints from which it cannot be reached. */
 function indexViewpoints(unreachable: Availability['unreachable']): Map<HostId, Viewpoint[]> {
-  const observers = [...groupBy(unreachable, ([observer]) => observer)].map(([observer, links]) => {
-    return { observer, missed: new Set(links.flatMap(([, missed]) => missed)) }
-  })
+  const observers = [...Map.groupBy(unreachable, ([observer]) => observer)].map(
+    ([observer, links]) => {
+      return { observer, missed: new Set(links.flatMap(([, missed]) => missed)) }
+    },
+  )
   const index = new Map<HostId, Viewpoint[]>()
-  for (const alike of groupBy(observers, ({ missed }) => [...missed].sort().join()).values()) {
+  for (const alike of Map.groupBy(observers, ({ missed }) => [...missed].sort().join()).values()) {
     const missed = alike[0]?.missed ?? new Set<HostId>()
     const viewpoint = { observers: alike.map(({ observer }) => observer), missed }
     for (const hostId of missed) getOrCompute(index, hostId, () => []).push(viewpoint)

@@ -3,7 +3,6 @@
  * before and after a movement, the ring voters and the lock voters.
  */
 import { at } from '../base/assert.js'
-import { groupBy } from '../base/group-by.js'
 import type { HostId } from '../gossip/identity.js'
 import { getPlacement, type Placement } from '../ring/placement.js'
 import { getAffectedReplicas } from '../cluster/plan/affected-ranges.js'
@@ -37,7 +36,7 @@ export interface QuorumGroup {
 
 export function* listQuorumGroups(record: RingRecord): Generator<QuorumGroup> {
   const ring = getTokenRing(record)
-  const byPlacement = groupBy(record.keyspaces, (each) => getPlacement(ring, each.replication))
+  const byPlacement = Map.groupBy(record.keyspaces, (each) => getPlacement(ring, each.replication))
   for (const [placement, keyspaces] of byPlacement)
     yield* listReplicaGroups(
       placement,

@@ -3,7 +3,6 @@
  * an external store route its requests by these while ranges move.
  */
 import { assertDefined, at } from '../base/assert.js'
-import { groupBy } from '../base/group-by.js'
 import type { HostId } from '../gossip/identity.js'
 import { describeReplication } from '../ring/replication.js'
 import type { Ring } from '../ring/ring.js'
@@ -101,7 +100,7 @@ export function matchServedRanges(history: readonly RingRecord[]): ReadonlyMap<s
         }),
       ),
   )
-  const groups = groupBy(recent.at(-1)?.keyspaces ?? [], (keyspace) => {
+  const groups = Map.groupBy(recent.at(-1)?.keyspaces ?? [], (keyspace) => {
     const label = getKeyspaceLabel(keyspace)
     return JSON.stringify(replications.map((byLabel) => byLabel.get(label)))
   })

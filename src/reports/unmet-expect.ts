@@ -1,6 +1,5 @@
 /** Explains why `expect` is not met: agents are missing, or run with another value of it. */
 import { formatList } from '../base/format-list.js'
-import { groupBy } from '../base/group-by.js'
 import { joinMessages, msg, setting, type MessageText } from '../base/message.js'
 import {
   BOOTSTRAP_METADATA_KEY,
@@ -48,7 +47,7 @@ export function adviseOnUnmetExpect(
 
 function adviseChoice(candidates: readonly ExpectSetting[]): MessageText[] {
   const configured = candidates.filter(({ expect }) => expect > 0)
-  const groups = [...groupBy(configured, ({ expect }) => expect)].map(
+  const groups = [...Map.groupBy(configured, ({ expect }) => expect)].map(
     ([expect, nodes]) =>
       msg`${setting('expect', expect)} on ${formatList(nodes.map(({ node }) => node))}`,
   )

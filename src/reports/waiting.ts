@@ -3,7 +3,6 @@
  */
 import { formatCount } from '../base/quantity.js'
 import { compareNatural } from '../base/natural-order.js'
-import { groupBy } from '../base/group-by.js'
 import { toNounPhrase } from '../base/change-labels.js'
 import type { HostId } from '../gossip/identity.js'
 import type { GossipView } from '../gossip/view.js'
@@ -75,7 +74,7 @@ export function listRingWaits(
         createWait(hostId, waitsFor === undefined ? { for: why } : toAwaitedEvent(waitsFor)),
       ),
     ),
-    ...[...groupBy(awaitingNoNode, ({ why }) => why)].map(([why, changes]) =>
+    ...[...Map.groupBy(awaitingNoNode, ({ why }) => why)].map(([why, changes]) =>
       createWait(self, toAwaitedEvent(`${describeChanges(changes, ring, record)}: ${why}`)),
     ),
   ]

@@ -1,5 +1,4 @@
 /** Balancing domains: the datacenters or racks that can be balanced independently. */
-import { groupBy } from '../base/group-by.js'
 import type { Member } from './member.js'
 import { getEffectiveLocation } from './placement.js'
 import type { Replication } from './replication.js'
@@ -31,7 +30,7 @@ export function findBalancingDomains(
   const all = ring.members
     .filter(({ id }, i) => present.has(i) || joining.includes(id))
     .map((member) => ({ ...member, ...getEffectiveLocation(member, replication) }))
-  const byDc = groupBy(all, ({ dc }) => dc)
+  const byDc = Map.groupBy(all, ({ dc }) => dc)
   return [...byDc].flatMap(([dc, nodes]) =>
     splitDatacenter(dc, nodes, getBalancingFactor(dc, replication)),
   )
@@ -51,7 +50,7 @@ function splitDatacenter(
   nodes: readonly Member[],
   replicationFactor: number,
 ): BalancingDomain[] {
-  const racks = groupBy(nodes, ({ rack }) => rack)
+  const racks = Map.groupBy(nodes, ({ rack }) => rack)
   if (racks.size !== replicationFactor || replicationFactor === 1)
     return [{ dc, rack: undefined, nodes, replicationFactor }]
   return [...racks].map(([rack, rackNodes]) => ({

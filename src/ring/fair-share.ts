@@ -9,7 +9,6 @@
  * Voters compare plans that depend on these values, so the order of floating-point operations must
  * not change.
  */
-import { groupBy } from '../base/group-by.js'
 import { getWeight, type Member } from './member.js'
 
 type Shares = Map<Member, number>
@@ -23,7 +22,7 @@ export function computeFairShares(
   nodes: readonly Member[],
   replicationFactor: number,
 ): Float64Array {
-  const racks = [...groupBy(nodes, ({ rack }) => rack).values()]
+  const racks = [...Map.groupBy(nodes, ({ rack }) => rack).values()]
   const replicas = Math.min(replicationFactor, nodes.length)
   const shares = divideAmongRacks(racks, replicas, racks.length >= replicas ? 1 : -1)
   return Float64Array.from(nodes, (node) => shares.get(node) ?? 0)

@@ -1,7 +1,6 @@
 /** Computes the fraction of the ring that each member owns, and statistics for each rack. */
 import { memoize } from '../base/cache.js'
 import { at } from '../base/assert.js'
-import { groupBy } from '../base/group-by.js'
 import { getWeight, type Member } from './member.js'
 import { getEffectiveLocation, type Placement } from './placement.js'
 
@@ -64,7 +63,7 @@ export function getRackOwnership(
   const owners = placement.ring.members
     .map((member, i) => ({ member, share: at(shares, i) }))
     .filter(({ share }) => share !== 0)
-  const byRack = groupBy(owners, ({ member }) => {
+  const byRack = Map.groupBy(owners, ({ member }) => {
     const { dc, rack } = getEffectiveLocation(member, placement.replication)
     return JSON.stringify([dc, rack])
   })

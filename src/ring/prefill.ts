@@ -3,7 +3,6 @@
  * a datacenter. If such a range has several new replicas there, one fetches the rows over the link
  * and the others copy them from it. That first copy is called a prefill.
  */
-import { groupBy } from '../base/group-by.js'
 import type { Member } from './member.js'
 import type { Placement } from './placement.js'
 import type { Range } from './range.js'
@@ -25,7 +24,7 @@ export function listImportedRanges(before: Placement, after: Placement): Importe
     const { oldReplicas, newReplicas } = replicas
     if (oldReplicas.length === 0) return []
     const importers = newReplicas.filter(({ dc }) => oldReplicas.every((old) => old.dc !== dc))
-    return Array.from(groupBy(importers, ({ dc }) => dc).values(), (targets) => ({
+    return Array.from(Map.groupBy(importers, ({ dc }) => dc).values(), (targets) => ({
       range,
       oldReplicas,
       targets,

@@ -6,7 +6,6 @@
  * in a varying order (see `rack-mixing.ts`).
  */
 import { at } from '../base/assert.js'
-import { groupBy } from '../base/group-by.js'
 import type { Random } from '../base/random.js'
 import { withoutTokens, type TokenAssignment, type Member } from './member.js'
 import { needsRackMixing, type AllocationRules } from './rack-mixing.js'
@@ -38,7 +37,7 @@ export function spreadTokensEvenly(
   random: Random,
   rules: AllocationRules,
 ): TokenAssignment[] {
-  const racks = groupBy([...initialMembers.keys()], (i) => at(initialMembers, i).rack)
+  const racks = Map.groupBy([...initialMembers.keys()], (i) => at(initialMembers, i).rack)
   const minDistance = Math.ceil(replicationFactor / racks.size) - 1
   const queues = [...racks.values()].map((members) => {
     const counts = members.map((i) => at(initialMembers, i).count)

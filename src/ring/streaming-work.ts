@@ -1,5 +1,4 @@
 /** How much the busiest node streams in a movement, from which its duration is predicted. */
-import { groupBy } from '../base/group-by.js'
 import type { Member } from './member.js'
 import type { Transfer } from './transfer.js'
 
@@ -49,7 +48,7 @@ function listReads({ source, others }: StreamTask, isDown: (id: string) => boole
   if (source !== undefined && !isDown(source.id))
     return [...toReads(source, 1), ...toReads(source, VERIFICATION_COST)]
   const live = others.filter(({ id }) => !isDown(id))
-  const compared = [...groupBy(live, ({ dc }) => dc).values()].flatMap((group) =>
+  const compared = [...Map.groupBy(live, ({ dc }) => dc).values()].flatMap((group) =>
     group.slice(0, Math.floor(group.length / 2) + 1),
   )
   return [...toReads(live[0], 1), ...compared.flatMap((each) => toReads(each, VERIFICATION_COST))]

@@ -10,13 +10,9 @@ test('every claim in test/repository/security-claims.md names an existing test',
     const [, path = '', title = ''] = /^\| .+ \| `(test\/[^`]+)`: (.+) \|$/.exec(row) ?? []
     const text = existsSync(path) ? readFileSync(path, 'utf8') : ''
     // Match the first argument of a call, so that the same words in a comment do not count.
-    return !new RegExp(`(\\btest\\w*|\\))\\(\\s*'${escapeRegExp(title)}( \\(seed \\d+\\))?',`).test(
-      text,
-    )
+    return !new RegExp(
+      `(\\btest\\w*|\\))\\(\\s*'${RegExp.escape(title)}( \\(seed \\d+\\))?',`,
+    ).test(text)
   })
   expect(untestedClaims).toEqual([])
 })
-
-function escapeRegExp(text: string): string {
-  return text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')
-}

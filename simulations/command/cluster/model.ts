@@ -4,7 +4,6 @@ import { at } from '../../../src/base/assert.js'
 import { getOrCompute } from '../../../src/base/cache.js'
 import { escapeText } from '../../../src/base/escape-text.js'
 import { formatList } from '../../../src/base/format-list.js'
-import { groupBy } from '../../../src/base/group-by.js'
 import { formatCount } from '../../../src/base/quantity.js'
 import { CommandFailure, usageError } from '../../../src/cli/failure.js'
 import type { ClusterSurvey, SurveyedMember } from '../../../src/cli/queries/cluster-survey.js'
@@ -105,7 +104,7 @@ interface RoundTrips {
 
 function measureRoundTrips(members: readonly SurveyedMember[]): RoundTrips {
   const ownDc = (members.find(({ isSelf }) => isSelf) ?? at(members, 0)).dc
-  const peers = groupBy(
+  const peers = Map.groupBy(
     members.filter(({ isSelf }) => !isSelf),
     ({ dc }) => dc,
   )
@@ -139,7 +138,7 @@ function listLinks({ ownDc, local, remote }: RoundTrips): object[] {
 
 /** Nodes go to the listed datacenters in turn, so each is listed in proportion to its size, evenly spaced. */
 function spreadLike(members: readonly SurveyedMember[], count: number): object {
-  const groups = [...groupBy(members, ({ dc }) => dc)]
+  const groups = [...Map.groupBy(members, ({ dc }) => dc)]
   const gcd = (a: number, b: number): number => (b === 0 ? a : gcd(b, a % b))
   const divisor = groups.reduce((common, [, { length }]) => gcd(common, length), 0)
   const turns = groups.flatMap(([dc, { length }]) =>

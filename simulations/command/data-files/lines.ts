@@ -1,7 +1,6 @@
 /** What the files that a scenario names have in common: lines, cells, and names in any script. */
 import { readFileSync, statSync } from 'node:fs'
 import { truncateText } from '../../../src/base/escape-text.js'
-import { groupBy } from '../../../src/base/group-by.js'
 import { decodeTextFile } from '../../../src/client/text-encoding.js'
 import { parseCsv } from '../../../src/features/kv/cli/rows/csv.js'
 
@@ -69,7 +68,7 @@ export function toName(label: string): string {
 export function toDistinctNames(labels: readonly string[], prefix: string): string[] {
   const names = labels.map(toName)
   if (new Set(names).size === names.length) return names
-  const owners = groupBy(names, (name) => name)
+  const owners = Map.groupBy(names, (name) => name)
   return names.map((name, index) => {
     if (owners.get(name)?.length === 1 || name === labels[index]) return name
     let numbered = `${prefix}${index + 1}`

@@ -1,6 +1,5 @@
 /** Says which protocol leads for which values of a sweep, as far as the confidence intervals allow. */
 import { formatList } from '../../../src/base/format-list.js'
-import { groupBy } from '../../../src/base/group-by.js'
 import { capitalize } from '../conclusion.js'
 import { formatParameter } from '../parameters.js'
 import { describeResult, getGroupMeasure, hasMissedNodes, type RunGroup } from './tally.js'
@@ -26,7 +25,7 @@ export function rankProtocols(name: string, groups: readonly RunGroup[]): Rankin
   const applicable = groups.filter(
     ({ spreads, unfinished }) => name in spreads || name in unfinished,
   )
-  const combinations = groupBy(applicable, ({ varied }) => JSON.stringify(varied))
+  const combinations = Map.groupBy(applicable, ({ varied }) => JSON.stringify(varied))
   return [...combinations.values()].flatMap((rivals) => {
     const [first, second] = rivals
     if (first === undefined || second === undefined) return []
@@ -51,7 +50,7 @@ export function rankProtocols(name: string, groups: readonly RunGroup[]): Rankin
 export function describeLeaders(name: string, groups: readonly RunGroup[]): string[] {
   const rankings = rankProtocols(name, groups)
   if (rankings.length === 0) return []
-  const verdicts = [...groupBy(rankings, describeRanking)]
+  const verdicts = [...Map.groupBy(rankings, describeRanking)]
   const clauses = verdicts.map(([verdict, where]) =>
     verdicts.length === 1
       ? verdict + (where.length > 1 ? ` in all ${where.length} cases` : '')

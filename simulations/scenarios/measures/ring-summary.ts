@@ -1,6 +1,5 @@
 /** The measures of a ring change. Each is null if the run did not get that far. */
 import type { Millis } from '../../../src/base/machine.js'
-import { groupBy } from '../../../src/base/group-by.js'
 import {
   isFinalMember,
   type RecordedProposal,
@@ -40,7 +39,7 @@ export function summarizeRing(recorded: RingRecording): Summary {
 export function describeOverrides({
   overrides,
 }: RingRecording): { code: string; message: string }[] {
-  return [...groupBy(overrides, ({ flag }) => flag)].map(([flag, all]) => ({
+  return [...Map.groupBy(overrides, ({ flag }) => flag)].map(([flag, all]) => ({
     code: `override.${flag}`,
     message: all
       .map(
@@ -67,7 +66,7 @@ function countProposers(proposals: readonly RecordedProposal[]): number {
 
 /** Counts the proposals for the epochs that more than one node proposed. */
 function countCompeting(proposals: readonly RecordedProposal[]): number {
-  const byEpoch = [...groupBy(proposals, ({ epoch }) => epoch).values()]
+  const byEpoch = [...Map.groupBy(proposals, ({ epoch }) => epoch).values()]
   return byEpoch.filter((ofEpoch) => countProposers(ofEpoch) > 1).flat().length
 }
 

@@ -1,6 +1,5 @@
 /** Warns of what a cluster-wide value of the failure detector, or its removal, does to the members. */
 import { formatList } from '../../base/format-list.js'
-import { groupBy } from '../../base/group-by.js'
 import type { RingChange } from '../../cluster/change-request.js'
 import { isDetectorSetting, parseDetectorOverrides } from '../../cluster/detector-overrides.js'
 import type { RingRecord } from '../../cluster/record/record.js'
@@ -53,7 +52,7 @@ function warnOfConflicts(
   overrides: Partial<DetectorSettings>,
   agents: readonly MemberView[],
 ): DetectorWarning[] {
-  return [...groupBy(agents, findMemberSettings)].flatMap(([own, group]) =>
+  return [...Map.groupBy(agents, findMemberSettings)].flatMap(([own, group]) =>
     (own ? findSettingConflicts({ ...toGossipSettings(own), ...overrides }) : [])
       .filter(({ settings }) => settings.some(isDetectorSetting))
       .map(({ description }) => ({
@@ -74,7 +73,7 @@ function warnOfHigherValues(
 ): DetectorWarning[] {
   const getGiven = (agent: MemberView): number =>
     Number(findMemberSettings(agent)?.changed[name] ?? -Infinity)
-  return [...groupBy(agents, getGiven)]
+  return [...Map.groupBy(agents, getGiven)]
     .filter(([own]) => own > wanted)
     .map(([own, group]) => ({
       code: 'setting-lowered',
@@ -93,11 +92,11 @@ function warnOfOthers(name: SettingName, others: readonly MemberView[]): Detecto
 }
 
 function describeOwnValues(name: SettingName, agents: readonly MemberView[]): DetectorWarning[] {
-  const known = [...groupBy(agents, findMemberSettings)].flatMap(([own, group]) => {
+  const known = [...Map.groupBy(agents, findMemberSettings)].flatMap(([own, group]) => {
     const value = own && toGossipSettings(own)[name]
     return value === undefined ? [] : group.map((agent) => ({ name: agent.name, value }))
   })
-  const groups = [...groupBy(known, ({ value }) => value)]
+  const groups = [...Map.groupBy(known, ({ value }) => value)]
   if (groups.length === 0) return []
   const values = groups.map(([value, group]) =>
     groups.length === 1 ? `${value}` : `${value} on ${formatList(toNames(group))}`,

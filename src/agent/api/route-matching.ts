@@ -1,5 +1,4 @@
 /** Finds the declared route of a method and path. */
-import { groupBy } from '../../base/group-by.js'
 import type { RouteDeclaration } from '../../client/route-declaration.js'
 import { routes, type Route } from '../../client/routes.js'
 import { decodePathSegment } from './request-validation.js'
@@ -18,7 +17,7 @@ interface RoutePattern {
 }
 
 /** The patterns of routes with path parameters, indexed by route prefix. */
-const patternsByPrefix = groupBy(
+const patternsByPrefix = Map.groupBy(
   Object.keys(routes)
     .filter(isRoute)
     .filter((route) => route.includes(':'))

@@ -1,6 +1,5 @@
 /** Observes the seeds that have not responded, behind which a ring may exist. */
 import { formatList } from '../../base/format-list.js'
-import { groupBy } from '../../base/group-by.js'
 import { command, msg, setting } from '../../base/message.js'
 import { isLiveMember } from '../../gossip/member-status.js'
 import { createObstacle, type Obstacle } from '../joining/obstacle.js'
@@ -51,7 +50,7 @@ function listOtherSeeds(sources: ApiSources): OtherSeed[] {
     const others = addresses.filter((each) => own.every(({ address }) => address !== each))
     if (others.length === 0) return problem === undefined ? [] : [{ isMet: false, silent: [seed] }]
     // A name may list each host under IPv4 and IPv6, of which the agents use only one.
-    const families = [...groupBy(others, (address) => address.startsWith('[')).values()]
+    const families = [...Map.groupBy(others, (address) => address.startsWith('[')).values()]
     const isComplete = families.some((family) => family.every(isMet))
     return [
       { isMet: others.some(isMet), silent: isComplete ? [] : others.filter((it) => !isMet(it)) },

@@ -15,14 +15,9 @@ export interface Deferred<T> {
 }
 
 export function deferred<T>(): Deferred<T> {
-  const settlers: { resolve?: (value: T) => void; reject?: (error: unknown) => void } = {}
-  const promise = new Promise<T>((resolve, reject) => Object.assign(settlers, { resolve, reject }))
-  promise.catch(() => undefined)
-  return {
-    promise,
-    resolve: (value) => settlers.resolve?.(value),
-    reject: (error) => settlers.reject?.(error),
-  }
+  const result = Promise.withResolvers<T>()
+  result.promise.catch(() => undefined)
+  return result
 }
 
 /** Returns the promise's value, or undefined if it takes longer than `timeoutMs`. */

@@ -2,7 +2,6 @@
  * Formats lists of node names and the nodes that the cluster is waiting for. Also used in the
  * browser.
  */
-import { groupBy } from '../../base/group-by.js'
 import { compareNatural } from '../../base/natural-order.js'
 import type { ClusterStatus } from '../../reports/status.js'
 
@@ -19,7 +18,7 @@ export function formatNameList(names: readonly string[]): string {
 
 /** Groups the awaited nodes by reason, as in `n2, n3 to apply epoch 7`. */
 export function formatWaitReasons(waitingFor: ClusterStatus['waitingFor']): string[] {
-  return [...groupBy(waitingFor, (wait) => wait.for)].map(([reason, waits]) => {
+  return [...Map.groupBy(waitingFor, (wait) => wait.for)].map(([reason, waits]) => {
     const names = formatNameList(waits.map((wait) => wait.name))
     const [{ isAction, awaited } = {}] = waits
     return awaited ?? (isAction ? `${names} ${reason}` : `${names} (${reason})`)

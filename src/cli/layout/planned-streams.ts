@@ -1,5 +1,4 @@
 /** Sums up the streams of a dry run by the node that receives them. Also used in the browser. */
-import { groupBy } from '../../base/group-by.js'
 import { compareNatural } from '../../base/natural-order.js'
 import type { PreviewResponse } from '../../client/change-schemas.js'
 import { formatNameList } from './names.js'
@@ -28,7 +27,7 @@ interface StreamSummary {
 export function summarizeStreams(planned: PlannedStreams): StreamSummary {
   const streams = planned.flatMap(({ keyspace, flows, guessed }) => {
     const transfers = flows.filter((flow) => !isComparison(flow))
-    return [...groupBy(transfers, ({ to }) => to)]
+    return [...Map.groupBy(transfers, ({ to }) => to)]
       .sort(([a], [b]) => compareNatural(a, b))
       .map(([to, incoming]) => ({
         keyspace,

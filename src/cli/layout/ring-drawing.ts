@@ -3,7 +3,6 @@
  * replica, the moving ranges on an inner track, and a legend. It fits a terminal of 80 by 24.
  */
 import { toCommandLabel } from '../../base/change-labels.js'
-import { groupBy } from '../../base/group-by.js'
 import { formatCount } from '../../base/quantity.js'
 import { getReplicaLiveness } from '../../base/store-status.js'
 import type { MovesResponse } from '../../client/change-schemas.js'
@@ -160,7 +159,7 @@ function formatStates(nodes: RingOwner['nodes']): string {
   const states = nodes
     .flatMap((node) => [node.state, getReplicaLiveness(node)])
     .filter((state) => state !== 'normal' && state !== 'up')
-  return [...groupBy(states, (state) => state)]
+  return [...Map.groupBy(states, (state) => state)]
     .map(([state, { length }]) => (nodes.length === 1 ? state : `${length} ${state}`))
     .join(', ')
 }

@@ -3,7 +3,6 @@
  * large one, the nodes that deserve attention do, and the others share one per rack or datacenter.
  */
 import { at } from '../../base/assert.js'
-import { groupBy } from '../../base/group-by.js'
 import { compareNatural } from '../../base/natural-order.js'
 import { getReplicaLiveness } from '../../base/store-status.js'
 import type { RingResponse } from '../../client/response-schemas.js'
@@ -60,7 +59,7 @@ function groupLargeRing(nodes: readonly RingNode[]): RingOwner[] {
     .slice(0, singleCount)
     .sort((a, b) => compareNatural(a.name, b.name))
     .map((node) => ({ label: labels.get(node.name) ?? '', nodes: [node] }))
-  const groups = [...groupBy(ranked.slice(singleCount), getGroup)]
+  const groups = [...Map.groupBy(ranked.slice(singleCount), getGroup)]
     .sort(([a], [b]) => compareNatural(a, b))
     .map(([name, members]) => ({ label: `${members.length} ${name}`, nodes: members }))
   return [...groups, ...singles].map((owner, i) => ({
@@ -72,7 +71,7 @@ function groupLargeRing(nodes: readonly RingNode[]): RingOwner[] {
 
 /** Returns the finest grouping with few enough groups. A group's name follows its size in a label. */
 function chooseGrouping(nodes: readonly RingNode[]): (node: RingNode) => string {
-  const areRacksUnique = [...groupBy(nodes, ({ rack }) => rack).values()].every(
+  const areRacksUnique = [...Map.groupBy(nodes, ({ rack }) => rack).values()].every(
     (inRack) => new Set(inRack.map(({ dc }) => dc)).size === 1,
   )
   const byRack = ({ dc, rack }: RingNode) => `in ${areRacksUnique ? rack : `${dc}/${rack}`}`

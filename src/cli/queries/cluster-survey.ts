@@ -4,7 +4,6 @@ import {
   parseSettings,
   type MemberSettings,
 } from '../../agent/configuration/uniform-settings.js'
-import { groupBy } from '../../base/group-by.js'
 import { SETTINGS_METADATA_KEY } from '../../base/metadata-keys.js'
 import { compareNatural } from '../../base/natural-order.js'
 import { isDetectorSetting } from '../../cluster/detector-overrides.js'
@@ -55,7 +54,7 @@ export async function surveyCluster(
     return own ? [{ hostId, self, settings: toSettings(applyOverrides(own, overrides)) }] : []
   })
   const [usual = []] = [
-    ...groupBy(known, ({ settings }) => JSON.stringify(settings)).values(),
+    ...Map.groupBy(known, ({ settings }) => JSON.stringify(settings)).values(),
   ].sort(
     (a, b) =>
       b.length - a.length || Number(b.some((it) => it.self)) - Number(a.some((it) => it.self)),

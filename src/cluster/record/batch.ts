@@ -8,7 +8,6 @@ import { assert } from '../../base/assert.js'
 import { memoize } from '../../base/cache.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Move, RingRecord } from './record.js'
-import { groupBy } from '../../base/group-by.js'
 
 /**
  * What one request asked for: a node's part of a batch, or any other movement in full. Ranges and
@@ -68,7 +67,7 @@ export function splitMove(whole: Move): MovePart[] {
     assert(kind !== 'exchange', 'an exchange is a batch')
     return [{ ...move, kind, whole }]
   }
-  return [...groupBy(batch.parts, ({ id }) => id)].map(([id, parts]): MovePart => {
+  return [...Map.groupBy(batch.parts, ({ id }) => id)].map(([id, parts]): MovePart => {
     const hostIds = parts.map(({ hostId }) => hostId)
     const tokens = move.tokens.filter(({ hostId }) => hostIds.includes(hostId))
     const isCancelled = parts.some((part) => part.isCancelled)

@@ -8,7 +8,6 @@ import { parse } from 'yaml'
 import { modelCluster } from '../../../simulations/command/cluster/model.js'
 import { parseGossipScenario } from '../../../simulations/command/gossip-file.js'
 import { World, type WorldOptions } from '../../../simulations/engine/world.js'
-import { groupBy } from '../../../src/base/group-by.js'
 import { SETTINGS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
 import { runCli } from '../../../src/cli/run.js'
@@ -179,7 +178,7 @@ test('any names give a valid scenario, and --nodes keeps the proportions', () =>
   const countByDc = (count: number | undefined): number[] => {
     const parsed = parseGossipScenario(parse(modelCluster(survey, count).text), 'cluster')
     const nodes = parsed.kind === 'scenario' ? parsed.buildScenario(1).nodes : []
-    return [...groupBy(nodes, ({ dc }) => dc).values()].map(({ length }) => length)
+    return [...Map.groupBy(nodes, ({ dc }) => dc).values()].map(({ length }) => length)
   }
   expect(countByDc(undefined)).toEqual([2, 1, 3])
   expect(countByDc(600)).toEqual([200, 100, 300])

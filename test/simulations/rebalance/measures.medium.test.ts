@@ -19,7 +19,6 @@ import {
   measureImbalances,
 } from '../../../simulations/swarm/ring/checkers/imbalance.js'
 import { assertDefined, at } from '../../../src/base/assert.js'
-import { groupBy } from '../../../src/base/group-by.js'
 import { REQUESTS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import { Random } from '../../../src/base/random.js'
 import { decodeChangeRequests } from '../../../src/cluster/change-request.js'
@@ -165,7 +164,7 @@ describe.each(CASES)('rebalance with %j and seed %d', (options, seed) => {
       codes.some((code) => /^(join|leave|remove)\.started$/.test(code)),
     )
     const lastStart = Math.max(...starts.map(({ epoch }) => epoch))
-    const attempts = [...groupBy([...trace.requests], ([, change]) => change).values()]
+    const attempts = [...Map.groupBy([...trace.requests], ([, change]) => change).values()]
     const delays = members
       .filter((name) => !joining.includes(name))
       .flatMap((name) =>

@@ -1,5 +1,4 @@
 /** Looks up what really happened to a host. */
-import { groupBy } from '../../../../src/base/group-by.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import type { PlannedCause } from './draw-gossip-life.js'
 
@@ -9,7 +8,7 @@ export class PlannedCauses {
 
   constructor(causes: readonly PlannedCause[]) {
     const pairs = causes.flatMap((cause) => cause.nodes.map((name) => ({ name, cause })))
-    this.byHost = groupBy(pairs, ({ name }) => name)
+    this.byHost = Map.groupBy(pairs, ({ name }) => name)
   }
 
   /** Returns a host's causes that were in effect at some time between `since` and `now`. */

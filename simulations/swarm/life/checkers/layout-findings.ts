@@ -1,5 +1,4 @@
 /** Judges the findings about the layout of a ring. Their cause is no fault, but the ring's record. */
-import { groupBy } from '../../../../src/base/group-by.js'
 import { getAllocationReplication, getTokenRing } from '../../../../src/cluster/plan/layout.js'
 import { predictRebalance } from '../../../../src/cluster/plan/rebalancing.js'
 import type { RingRecord } from '../../../../src/cluster/record/record.js'
@@ -19,7 +18,7 @@ export function isTrueOfLayout({ code, evidence }: Finding<string>, record: Ring
   if (code === 'ring.uneven')
     return 'imbalance' in evidence && needsManualRebalance(record, Number(evidence.imbalance))
   if (code !== 'rack.small' || !('rack' in evidence)) return false
-  const racks = [...groupBy(record.members, ({ rack }) => rack)]
+  const racks = [...Map.groupBy(record.members, ({ rack }) => rack)]
   const largest = Math.max(...racks.map(([, members]) => members.length))
   return racks.some(
     ([rack, members]) => rack === evidence.rack && SMALL_RACK_RATIO * members.length <= largest,

@@ -2,7 +2,6 @@
  * Checks that a healthy ring in three datacenters survives the loss of one without an operator.
  * It runs at the end of a scenario, so the voters are wherever the earlier changes have left them.
  */
-import { groupBy } from '../../../../src/base/group-by.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import { ringKeys } from '../../../../src/cluster/changes/wire/durable-ring.js'
 import { getRingVoters, type RingRecord } from '../../../../src/cluster/record/record.js'
@@ -73,7 +72,7 @@ export function checkHealthAfterFailover(world: World, checks: RingChecks): void
 function findMostCriticalDatacenter(record: RingRecord): string | undefined {
   const lockVoters = record.members.filter(({ hostId }) => record.locks?.voters.includes(hostId))
   const shares = [getRingVoters(record), lockVoters].flatMap((voters) =>
-    [...groupBy(voters, ({ dc }) => dc)].map(([dc, { length }]) => ({
+    [...Map.groupBy(voters, ({ dc }) => dc)].map(([dc, { length }]) => ({
       dc,
       share: length / voters.length,
     })),

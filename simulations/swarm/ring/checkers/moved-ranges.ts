@@ -2,7 +2,6 @@
  * Finds the ranges that a movement changes by brute force, so that the checks do not depend on the
  * planner's own account of them.
  */
-import { groupBy } from '../../../../src/base/group-by.js'
 import { getMovePlacements } from '../../../../src/cluster/plan/affected-ranges.js'
 import { type Move, type RingRecord } from '../../../../src/cluster/record/record.js'
 import type { HostId } from '../../../../src/gossip/identity.js'
@@ -41,7 +40,7 @@ export function needsLostNode(
   isGone: (hostId: HostId) => boolean,
 ): boolean {
   const lacksMajority = (replicas: readonly Member[]): boolean =>
-    [...groupBy(replicas, ({ dc }) => dc).values()].some(
+    [...Map.groupBy(replicas, ({ dc }) => dc).values()].some(
       (group) => group.filter(({ id }) => !isGone(id)).length < majority(group.length),
     )
   return listMovedRanges(record, move).some(

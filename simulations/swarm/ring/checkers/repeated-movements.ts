@@ -2,7 +2,6 @@
  * Checks that no movement starts again and again while the dead stay dead. The recovery phase cannot
  * see such a loop, because its operator ends it by removing the dead nodes.
  */
-import { groupBy } from '../../../../src/base/group-by.js'
 import { formatMoveLabel } from '../../../../src/cluster/plan/stages.js'
 import type { RingChecks } from './ring-checks.js'
 
@@ -22,7 +21,7 @@ export function checkRepeatedMovements(checks: RingChecks, since: number): void 
       if (move.stage !== 'read-new' && next.moves.every(({ id }) => id !== move.id))
         rolledBack.push(formatMoveLabel(record, move))
   }
-  const violations = [...groupBy(rolledBack, (label) => label)]
+  const violations = [...Map.groupBy(rolledBack, (label) => label)]
     .filter(([, { length }]) => length > MAX_ROLLBACKS)
     .map(([label, { length }]) => `${label} has started and was rolled back ${length} times`)
   checks.reportClusterViolations('repeats', violations)

@@ -1,6 +1,5 @@
 /** Finds out what works in a cluster by trying it, as its clients and its operator would. */
 import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
-import { groupBy } from '../../../../src/base/group-by.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import type { Random } from '../../../../src/base/random.js'
 import { getTokenRing } from '../../../../src/cluster/plan/layout.js'
@@ -55,7 +54,7 @@ export class Probes {
       const isResponsive = hangsUntil <= this.cluster.world.now && storeOutage === undefined
       return isResponsive && host.node?.trusted === true && !excluded.includes(host)
     })
-    return [...groupBy(candidates, ({ dc }) => dc).values()].map((all) => this.random.pick(all))
+    return [...Map.groupBy(candidates, ({ dc }) => dc).values()].map((all) => this.random.pick(all))
   }
 
   /**

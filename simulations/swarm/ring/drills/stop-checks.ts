@@ -4,7 +4,6 @@
  * clients see decides: what worked before, what fails without the nodes, and what works once they are back.
  */
 import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
-import { groupBy } from '../../../../src/base/group-by.js'
 import type { Millis } from '../../../../src/base/machine.js'
 import type { Random } from '../../../../src/base/random.js'
 import { getTokenRing } from '../../../../src/cluster/plan/layout.js'
@@ -239,7 +238,7 @@ function dependsOnFault(
   const quorums =
     level === 'QUORUM'
       ? [replicas]
-      : [...groupBy(replicas, ({ dc }) => dc)]
+      : [...Map.groupBy(replicas, ({ dc }) => dc)]
           .filter(([dc]) => level === 'EACH_QUORUM' || dc === coordinator.dc)
           .map(([, members]) => members)
   return quorums.some((members) => {

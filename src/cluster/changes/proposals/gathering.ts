@@ -5,7 +5,6 @@
  *
  * Voters need not agree on this choice, because a proposal carries the requests that it decides.
  */
-import { groupBy } from '../../../base/group-by.js'
 import type { Millis } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { getJoiningNode, type ChangeRequest } from '../../change-request.js'
@@ -44,7 +43,7 @@ export function findHeldRequests(
       change.kind === 'leave' ? !isEphemeral(change.hostId) : change.kind === 'join',
     )
     .sort((a, b) => getFirstSeenAt(a.id) - getFirstSeenAt(b.id))
-  const groups = groupBy(requests, createBatchGrouping(requests, record))
+  const groups = Map.groupBy(requests, createBatchGrouping(requests, record))
   return [...groups.values()].flatMap((ofGroup) => {
     const batchable = ofGroup.filter((request) => isBatchable(request, record))
     const gathering = findGathering(batchable, record, view)

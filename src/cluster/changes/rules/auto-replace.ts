@@ -3,7 +3,6 @@
  * the voters' rule and the doctor all use these functions.
  */
 import { memoize } from '../../../base/cache.js'
-import { groupBy } from '../../../base/group-by.js'
 import type { HostId } from '../../../gossip/identity.js'
 import {
   createChangeRequest,
@@ -97,7 +96,9 @@ function groupMembers(
   getKey: (member: RecordMember) => string,
 ): HostId[][] {
   const members = hostIds.flatMap((hostId) => findRingMember(record, hostId) ?? [])
-  return [...groupBy(members, getKey).values()].map((group) => group.map(({ hostId }) => hostId))
+  return [...Map.groupBy(members, getKey).values()].map((group) =>
+    group.map(({ hostId }) => hostId),
+  )
 }
 
 function toRemoval(hostIds: readonly HostId[]): NodeRemoval {

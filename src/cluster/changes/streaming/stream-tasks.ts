@@ -2,7 +2,6 @@
  * Lists the ranges that a node streams in a movement, and the replicas that each must come from. A
  * refill streams a range to a node that already replicates it but may have missed writes.
  */
-import { groupBy } from '../../../base/group-by.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { Member } from '../../../ring/member.js'
 import { getEffectiveLocation } from '../../../ring/placement.js'
@@ -175,7 +174,10 @@ function computeDatacenterQuorums(
   members: readonly Member[],
   replication: Replication,
 ): SourceQuorum[] {
-  const byDatacenter = groupBy(members, (member) => getEffectiveLocation(member, replication).dc)
+  const byDatacenter = Map.groupBy(
+    members,
+    (member) => getEffectiveLocation(member, replication).dc,
+  )
   return Array.from(byDatacenter.values(), (group) => {
     return { of: group.map(({ id }) => id), needed: majority(group.length) }
   })

@@ -1,5 +1,4 @@
 /** The output of `murmur doctor`: for each problem its causes, impact, steps and runbook link. */
-import { groupBy } from '../../../base/group-by.js'
 import type { DoctorResponse } from '../../../client/change-schemas.js'
 import { summarizeImpact } from '../core/diagnosis/impact.js'
 import { describeFailures } from '../core/diagnosis/single-failures.js'
@@ -47,7 +46,7 @@ export function formatProblems(
   format: TextFormat,
 ): string[] {
   const criticalFirst = [...findings].sort((a, b) => Number(b.grave) - Number(a.grave))
-  return [...groupBy(criticalFirst, getRemedy).values()].flatMap((problem, index) => [
+  return [...Map.groupBy(criticalFirst, getRemedy).values()].flatMap((problem, index) => [
     ...(index === 0 ? [] : ['']),
     ...formatProblem(problem, url, format),
   ])

@@ -1,6 +1,5 @@
 /** Consul's `catalog` and `health` routes, which cover the whole cluster and can block. */
 import { HttpResponse } from '../../../agent/api/http-response.js'
-import { groupBy } from '../../../base/group-by.js'
 import type { Millis } from '../../../base/machine.js'
 import type { DetailedServiceInstance } from '../../../reports/service-metadata.js'
 import type { IndexScope } from '../../services/agent/catalogue-indexes.js'
@@ -57,7 +56,7 @@ export const CATALOGUE_ROUTES: DiscoveryRoutes = {
       : null
   }),
   'catalog/services': blockingQuery('services', ({ listEntries }) => {
-    const byName = groupBy(
+    const byName = Map.groupBy(
       listEntries().flatMap(({ instances }) => instances),
       ({ name }) => name,
     )
@@ -168,7 +167,7 @@ function select({ call, catalogue, getParameter }: DiscoveryRequest, service?: s
   const byHost =
     service === undefined
       ? undefined
-      : groupBy(catalogue.getInstances(service), ({ hostId }) => hostId)
+      : Map.groupBy(catalogue.getInstances(service), ({ hostId }) => hostId)
   const listNodes = (): CatalogueNode[] =>
     sortNodes(catalogue.nodes, getParameter(QUERY_PARAMETERS.near)).filter(
       (node) => !dc || node.dc === dc,

@@ -3,7 +3,6 @@
  * liveness of their hosts.
  */
 import { formatIsoTime } from '../../../agent/events/iso-time.js'
-import { groupBy } from '../../../base/group-by.js'
 import {
   formatDatabaseName,
   type DatabaseHistoryResponse,
@@ -36,7 +35,7 @@ function groupTermsByDatabase(
   allTerms: readonly Term[],
   sources: HistorySources,
 ): readonly DatabaseHistoryResponse[] {
-  const groups = groupBy(allTerms, ({ namespace, database }) =>
+  const groups = Map.groupBy(allTerms, ({ namespace, database }) =>
     JSON.stringify([namespace, database]),
   )
   return [...groups.values()].flatMap(([first, ...rest]) => {

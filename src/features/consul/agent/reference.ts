@@ -1,5 +1,4 @@
 /** Renders the tables of routes and fields for docs/consul.md. */
-import { groupBy } from '../../../base/group-by.js'
 import { DISCOVERY_ROUTES } from './discovery.js'
 import { CHECK_FIELDS, QUERY_PARAMETERS, SERVICE_FIELDS, type FieldTable } from './fields.js'
 
@@ -22,7 +21,7 @@ export function renderConsulReference(page: string): string {
 
 function renderRoutes(): string {
   const rows = [...DISCOVERY_ROUTES].flatMap(([method, routes]) =>
-    [...groupBy(Object.keys(routes), (path) => path.slice(0, path.indexOf('/') + 1))].map(
+    [...Map.groupBy(Object.keys(routes), (path) => path.slice(0, path.indexOf('/') + 1))].map(
       ([section, paths]) => [
         `\`${method} /v1/${section}\``,
         formatNames(paths.map((path) => path.slice(section.length))),
@@ -34,7 +33,7 @@ function renderRoutes(): string {
 
 /** Fields with the same treatment share a row. */
 function renderFields(table: FieldTable): string {
-  const groups = groupBy(Object.entries(table), ([, { support, note }]) =>
+  const groups = Map.groupBy(Object.entries(table), ([, { support, note }]) =>
     note === '' ? support : `${support}: ${note}`,
   )
   const rows = [...groups].map(([treatment, fields]) => [

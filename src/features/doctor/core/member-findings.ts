@@ -2,7 +2,6 @@
 import { manualStep, type AdvisedStep } from '../../../base/advice.js'
 import { findCaseVariants } from '../../../base/datacenter-names.js'
 import { formatList } from '../../../base/format-list.js'
-import { groupBy } from '../../../base/group-by.js'
 import { compareNatural } from '../../../base/natural-order.js'
 import { findInternalAddressUsedBy } from '../../../gossip/internal-address.js'
 import type { MemberView } from '../../../gossip/view.js'
@@ -83,7 +82,7 @@ export function checkLaggingNodes(
  */
 export function checkDuplicateNames({ view, record, outage: { down } }: RingAssessment): Finding[] {
   const names = new Map(view.members.map(({ hostId, name }) => [hostId, name]))
-  return [...groupBy(record.members, ({ hostId, name }) => names.get(hostId) ?? name)]
+  return [...Map.groupBy(record.members, ({ hostId, name }) => names.get(hostId) ?? name)]
     .filter(([, namesakes]) => namesakes.filter(({ hostId }) => !down.has(hostId)).length > 1)
     .map(([node, namesakes]) =>
       createFinding('name.shared', { node, hostIds: namesakes.map(({ hostId }) => hostId) }),
@@ -127,7 +126,7 @@ export function checkUnusedDatacenters({ record, outage }: RingAssessment): Find
     ({ hostId, dc, state, tokens }) =>
       state === 'normal' && tokens.length > 0 && !explained.has(dc) && !outage.down.has(hostId),
   )
-  return [...groupBy(idle, ({ dc }) => dc)].map(([dc, inDatacenter]) => {
+  return [...Map.groupBy(idle, ({ dc }) => dc)].map(([dc, inDatacenter]) => {
     const nodes = inDatacenter.map(({ name }) => name).sort(compareNatural)
     return createFinding('datacenter.unused', { dc, nodes, usedDatacenters })
   })
@@ -216,7 +215,7 @@ export function checkMixedStores({ view, record, outage }: RingAssessment): Find
   const members = record.members.filter(
     ({ hostId }) => storeByHost.has(hostId) && !outage.down.has(hostId),
   )
-  const kinds = groupBy(members, ({ hostId }) => storeByHost.get(hostId) ?? '')
+  const kinds = Map.groupBy(members, ({ hostId }) => storeByHost.get(hostId) ?? '')
   if (kinds.size < 2) return []
   const stores = members.map(({ name, hostId }) => ({ name, store: storeByHost.get(hostId) ?? '' }))
   // The built-in store wins regardless of numbers, because an agent with rows does not start

@@ -1,6 +1,5 @@
 /** Reads a ring from the agents' description of their cluster: `GET /v1/ring` and `/v1/cluster`. */
 import * as v from 'valibot'
-import { groupBy } from '../../../base/group-by.js'
 import type { ClusterResponse } from '../../../client/change-schemas.js'
 import { responseSchemas } from '../../../client/response-schemas.js'
 import { getInitialWeight } from '../core/node-size.js'
@@ -97,7 +96,7 @@ function isJoining({ state, tokens }: RingNode): boolean {
 /** Members that share a name are identified by their host IDs. */
 function listMembers({ nodes }: RingJson): RingNode[] {
   const members = nodes.filter((node) => !isJoining(node))
-  const byName = groupBy(members, ({ name }) => name)
+  const byName = Map.groupBy(members, ({ name }) => name)
   return members.map((node) =>
     byName.get(node.name)?.length === 1 ? node : { ...node, name: node.hostId },
   )

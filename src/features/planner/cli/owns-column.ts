@@ -1,5 +1,4 @@
 /** Compares a plan with the column Owns of its table, and reads the replication from that column. */
-import { groupBy } from '../../../base/group-by.js'
 import { getOwnership } from '../../../ring/ownership.js'
 import { createPlacement } from '../../../ring/plan.js'
 import { parseFactor } from '../../../ring/replication.js'
@@ -14,7 +13,7 @@ const ROUNDING_ERROR = 0.000_51
  * that hold one set of replicas add up to the replication factor.
  */
 export function inferReplications(owners: readonly ImportedNode[]): ReplicationOptions[] {
-  const byDc = [...groupBy(owners, ({ dc }) => dc)].map(
+  const byDc = [...Map.groupBy(owners, ({ dc }) => dc)].map(
     ([dc, nodes]) => [dc, findFactor(nodes)] as const,
   )
   const total = findFactor(owners)
@@ -44,7 +43,7 @@ export function findDifferingOwners(
   const shares = new Map(placement.ring.members.map(({ id }, i) => [id, effective[i] ?? 0]))
   const hasTokens = owners.every(({ tokens }) => typeof tokens === 'object')
   const isSimple = topology.replication.kind === 'simple'
-  const groups = groupBy(owners, ({ name, dc }) => (hasTokens ? name : isSimple ? '' : dc))
+  const groups = Map.groupBy(owners, ({ name, dc }) => (hasTokens ? name : isSimple ? '' : dc))
   return [...groups.values()].flatMap((nodes) => {
     const planned = nodes.reduce((sum, { name }) => sum + (shares.get(name) ?? 0), 0)
     const sum = sumShares(nodes)

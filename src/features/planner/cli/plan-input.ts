@@ -4,7 +4,6 @@
  */
 import * as v from 'valibot'
 import { escapeText } from '../../../base/escape-text.js'
-import { groupBy } from '../../../base/group-by.js'
 import { parseReplicationOption } from '../../../base/replication-option.js'
 import { usageError } from '../../../cli/failure.js'
 import { DEFAULT_REPLICATION_FACTOR } from '../../../cluster/keyspace.js'
@@ -253,7 +252,9 @@ function createWeightRule(
     const typical = plain.length > 0 ? plain : peers
     return findMedian(typical.map((node) => countTokens(node) / (node.weight ?? 1)))
   }
-  const scales = new Map([...groupBy(nodes, getGroup)].map(([dc, peers]) => [dc, getScale(peers)]))
+  const scales = new Map(
+    [...Map.groupBy(nodes, getGroup)].map(([dc, peers]) => [dc, getScale(peers)]),
+  )
   return (node) => inferWeight(countTokens(node), scales.get(getGroup(node)) ?? 1)
 }
 

@@ -1,6 +1,5 @@
 /** The lookups of the catalogue for one state of its members. Each list is built when first needed. */
 import { splitAddress } from '../../../base/address.js'
-import { groupBy } from '../../../base/group-by.js'
 import type { HostId } from '../../../gossip/identity.js'
 import { SELF } from '../../../gossip/table/members.js'
 import type { DetailedServiceInstance } from '../../../reports/service-metadata.js'
@@ -55,7 +54,7 @@ export class CatalogueContents {
 
   getHosts(lowercaseDc: string): ReadonlyMap<string, string> | undefined {
     this.hosts ??= new Map(
-      [...groupBy(this.nodes, ({ dc }) => dc.toLowerCase()), ['', this.nodes] as const].map(
+      [...Map.groupBy(this.nodes, ({ dc }) => dc.toLowerCase()), ['', this.nodes] as const].map(
         ([key, group]) => [key, indexHosts(group)],
       ),
     )

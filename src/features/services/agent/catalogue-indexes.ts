@@ -2,7 +2,6 @@
  * The indexes of blocking queries. Each service has its own, so that a watch is not woken by
  * changes of other services.
  */
-import { groupBy } from '../../../base/group-by.js'
 import type { ServiceInstance } from '../../../reports/service-metadata.js'
 
 /** What a query depends on: one service, all services, or all services and nodes. */
@@ -62,5 +61,5 @@ export class CatalogueIndexes {
 function groupByName(
   instances: readonly ServiceInstance[],
 ): ReadonlyMap<string, readonly ServiceInstance[]> {
-  return groupBy(instances, ({ name }) => name.toLowerCase())
+  return Map.groupBy(instances, ({ name }) => name.toLowerCase())
 }

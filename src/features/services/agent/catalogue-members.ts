@@ -1,5 +1,4 @@
 /** What the catalogue shows of each member. It is decoded again only when that has changed. */
-import { groupBy } from '../../../base/group-by.js'
 import {
   findMetadataValue,
   SERVICES_METADATA_KEY,
@@ -78,6 +77,6 @@ function readMember(
   const maintenance = getMemberHealth(view).nodeMaintenance
   const node = { name, hostId, address, dc, rack, isDown, isSelf: index === SELF, maintenance }
   const instances = listMemberServices(view)
-  const byName = groupBy(instances, (each) => each.name.toLowerCase())
+  const byName = Map.groupBy(instances, (each) => each.name.toLowerCase())
   return { entry, inputs, member: { node, isGone, instances, byName } }
 }

@@ -3,7 +3,6 @@
  * waiting for.
  */
 import { getChangeSubject, toCommandLabel } from '../../../../base/change-labels.js'
-import { groupBy } from '../../../../base/group-by.js'
 import { formatBytes, formatSeconds } from '../../../../base/quantity.js'
 import type { MovesResponse } from '../../../../client/change-schemas.js'
 import { cancelDraft } from '../changes/draft.js'
@@ -21,7 +20,7 @@ export function MovesPanel({ moves: response }: { readonly moves: MovesResponse 
     <section aria-labelledby="moves-title" class="card">
       <h2 id="moves-title">Ring changes</h2>
       <ul class="moves">
-        {[...groupBy(moves, ({ id, batch }) => batch ?? id)].map(([id, parts]) => (
+        {[...Map.groupBy(moves, ({ id, batch }) => batch ?? id)].map(([id, parts]) => (
           <MoveItem key={id} parts={parts} isFrozen={response.frozen} />
         ))}
         {intents.map(({ id, what, stateSince, startsAt, why }) => (

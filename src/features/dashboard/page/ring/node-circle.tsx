@@ -3,7 +3,6 @@
  * or a dot if there are too many for labels.
  */
 import { useMemo } from 'preact/hooks'
-import { groupBy } from '../../../../base/group-by.js'
 import { createArcPath, createSectorPath, pointAt, toPolar } from './circle.js'
 import {
   groupByRack,
@@ -129,8 +128,8 @@ function LocationNames({
   readonly placed: readonly PlacedNode[]
   readonly radius: number
 }) {
-  const dcs = groupBy(placed, ({ node }) => node.dc)
-  const racks = groupBy(placed, ({ node: { dc, rack } }) =>
+  const dcs = Map.groupBy(placed, ({ node }) => node.dc)
+  const racks = Map.groupBy(placed, ({ node: { dc, rack } }) =>
     dcs.size === 1 ? rack : `${dc} ${rack}`,
   )
   const fits = (name: string): boolean => name.length * CHAR_WIDTH_PX <= 0.75 * radius

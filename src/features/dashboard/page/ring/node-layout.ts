@@ -3,7 +3,6 @@
  * the groups, and places their labels so that none overlap.
  */
 import { compareNatural } from '../../../../base/natural-order.js'
-import { groupBy } from '../../../../base/group-by.js'
 import type { NodeResponse } from '../../../../client/response-schemas.js'
 import { pointAt } from './circle.js'
 
@@ -54,7 +53,7 @@ export function groupByRack<N extends DrawnNode>(nodes: readonly N[]): Rack<N>[]
         compareNatural(a.rack, b.rack) ||
         compareNatural(a.name, b.name),
     )
-  const racks = groupBy(sorted, ({ dc, rack }) => JSON.stringify([dc, rack]))
+  const racks = Map.groupBy(sorted, ({ dc, rack }) => JSON.stringify([dc, rack]))
   return [...racks.values()].flatMap((all) => {
     const [first] = all
     return first === undefined ? [] : [{ dc: first.dc, rack: first.rack, nodes: all }]

@@ -3,7 +3,6 @@
  * its name. A track outside the band marks ranges that lack replicas, and a track inside it marks
  * those that are moving.
  */
-import { groupBy } from '../../../../base/group-by.js'
 import { createArcPath, createSectorPath, pointAt } from './circle.js'
 import type { NodeStyle } from './node-styles.js'
 import {
@@ -43,7 +42,7 @@ export function RangeBand(props: RangeBandProps) {
   return (
     <>
       <g class={`ranges${isSeparated ? ' separated' : ''}${selected ? ' dimmed' : ''}`}>
-        {[...groupBy(arcs, ({ replicas }) => replicas[0] ?? '')].map(([hostId, owned]) => (
+        {[...Map.groupBy(arcs, ({ replicas }) => replicas[0] ?? '')].map(([hostId, owned]) => (
           <OwnedRanges key={hostId} arcs={owned} owner={styles.get(hostId)} {...{ inner, outer }} />
         ))}
       </g>
@@ -70,7 +69,7 @@ export function RangeBand(props: RangeBandProps) {
             />
           )
         })}
-        {[...groupBy(moving, ({ target }) => target)].map(([target, received]) => {
+        {[...Map.groupBy(moving, ({ target }) => target)].map(([target, received]) => {
           const path = createTrackPath(
             received,
             inner - TRACK_PX + TRACK_STROKE_PX / 2,

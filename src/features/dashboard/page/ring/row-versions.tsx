@@ -7,7 +7,6 @@ import {
 } from '../../../common/cli/replicas-layout.js'
 import { ChangeButton, useRole } from '../changes/operate.js'
 import { deleteRowDraft, writeRowDraft, type RowRef } from '../changes/row-drafts.js'
-import { groupBy } from '../../../../base/group-by.js'
 import { useApi } from '../live/use-api.js'
 import { Table } from '../table.js'
 import { formatTimeOfDay } from '../format.js'
@@ -29,7 +28,7 @@ export function RowVersions({ row, time }: RowVersionsProps) {
   )
   if (found === undefined) return null
   const newest = found.replicas.find((each) => each.newest)
-  const versions = groupBy(found.replicas, ({ why, stamp }) => why ?? stamp ?? '')
+  const versions = Map.groupBy(found.replicas, ({ why, stamp }) => why ?? stamp ?? '')
   const currentValue = newest?.found === true ? formatReplicaValue(newest) : null
   const noReplicaResponded = found.replicas.every(({ why }) => why !== null)
   return (

@@ -10,7 +10,6 @@
  * share a key with it.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { groupBy } from '../../../../base/group-by.js'
 import type { RouteInput } from '../../../../client/route-types.js'
 import { callAgent, type ValidatedResponse } from '../../../../cli/client/api.js'
 import { resolveTargetUrl } from '../../../../cli/client/target.js'
@@ -171,7 +170,7 @@ export class BulkLoader {
     let pending: readonly PendingRow[] = rows.map((row) => ({ row }))
     for (; pending.length > 0; run.attempts++) {
       const retries: PendingRow[] = []
-      const groups = [...groupBy(pending, ({ timestamp = '' }) => timestamp).values()]
+      const groups = [...Map.groupBy(pending, ({ timestamp = '' }) => timestamp).values()]
       for (let from = 0; from < groups.length; from += MAX_RETRIES_IN_FLIGHT) {
         const concurrent = groups.slice(from, from + MAX_RETRIES_IN_FLIGHT)
         await Promise.all(concurrent.map((group) => this.sendGroup(group, run, retries)))

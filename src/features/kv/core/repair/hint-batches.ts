@@ -12,7 +12,6 @@
  */
 import { assertDefined, at } from '../../../../base/assert.js'
 import { compareBytes } from '../../../../base/byte-order.js'
-import { groupBy } from '../../../../base/group-by.js'
 import { unknownMethodError, type Rpc, type Service } from '../../../../base/rpc.js'
 import { countEntryBytes, type Entry, type Storage } from '../../../../base/storage.js'
 import { getReplicaPlan, includesReplica } from '../../../../cluster/plan/replica-plan.js'
@@ -96,7 +95,7 @@ export class HintBatches implements Pick<Service, 'answer'> {
       }),
     )
     const delivered: Uint8Array[] = []
-    for (const [holder, held] of groupBy(rows, (row) => findNewestHolder(row, target) ?? '')) {
+    for (const [holder, held] of Map.groupBy(rows, (row) => findNewestHolder(row, target) ?? '')) {
       if (holder === target) delivered.push(...held.map(({ key }) => key))
       else if (holder !== '') delivered.push(...(await this.copyRows(holder, target, held, epoch)))
     }

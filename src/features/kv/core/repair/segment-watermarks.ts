@@ -3,7 +3,6 @@
  * idle node needs those of all its segments, for each report and each turn.
  */
 import { memoize } from '../../../../base/cache.js'
-import { groupBy } from '../../../../base/group-by.js'
 import type { Millis } from '../../../../base/machine.js'
 import type { HostId } from '../../../../gossip/identity.js'
 import { getRangeSpans } from '../row.js'
@@ -24,7 +23,7 @@ export const getSegmentWatermarks = memoize((watermarks: WatermarkMap) => {
   })
   /** In the order of the keyspaces' labels. */
   const lowestByKeyspace = memoize((all: readonly RepairSegment[]): readonly LowestWatermark[] => {
-    const byKeyspace = groupBy(all, ({ keyspace }) => keyspace)
+    const byKeyspace = Map.groupBy(all, ({ keyspace }) => keyspace)
     return [...byKeyspace.keys()].sort().map((keyspace) => {
       const segments = byKeyspace.get(keyspace) ?? []
       const lowest = Math.min(...segments.map(ofSegment))
