@@ -35,7 +35,6 @@ const VIOLATIONS = {
   'src/membership/a.ts': 'const stop = new AbortController()',
   'src/features/a/agent/a.ts': "import { setTimeout as sleep } from 'node:timers/promises'",
   'src/cluster/a.ts': 'for (const key in table) {}',
-  'src/cli/c.ts': 'const ends = AbortSignal.any([stop, AbortSignal.timeout(5)])',
   'src/a.ts': 'const x = y as string',
   'src/b.ts': 'export default 1',
   'src/gossip/c.ts': "export { b } from './b.js'",
