@@ -57,7 +57,7 @@ beforeAll(async () => {
   mkdirSync(join(node, 'bin'), { recursive: true })
   writeFileSync(join(node, 'LICENSE'), '')
   copyFileSync(process.execPath, join(node, 'bin/node'))
-  const extraPackages = ['systemd', 'systemd-sysv', 'dbus'].join()
+  const extraPackages = ['systemd', 'systemd-sysv', 'dbus', 'libatomic1'].join()
   const bootstrapArgs = ['--variant=minbase', `--include=${extraPackages}`, 'bookworm', root]
   execFileSync('debootstrap', bootstrapArgs, { stdio: 'ignore' })
   for (const version of ['1.0.0', '1.0.1'])
