@@ -49,8 +49,8 @@ export const ringBugs: readonly PlantedBug[] = [
     seed: 70,
     scenarioFilter: ({ gossipOnlyMembers = 0 }) => gossipOnlyMembers >= 10,
     file: 'gossip/dispatch/rumor-handler.ts',
-    right: `? !isAgent || index === SELF : !isBanned(rumor.state)`,
-    wrong: `? !isAgent || index === SELF : index === SELF && !isBanned(rumor.state)`,
+    right: `? !mayReturn || index === SELF : !isBanned(rumor.state)`,
+    wrong: `? !mayReturn || index === SELF : index === SELF && !isBanned(rumor.state)`,
   },
   {
     bug: 'an online recovery does not wait for the other survivors',

@@ -24,8 +24,8 @@ export const externalStoreBugs: readonly PlantedBug[] = [
     scenarioFilter: crashesExternalStores,
     file: 'features/kv/core/repair/store-replica.ts',
     right: `    this.watermarks = WatermarkMap.fromEntries([])
-    for (const end of`,
-    wrong: `    for (const end of`,
+    this.comparedCounts`,
+    wrong: `    this.comparedCounts`,
   },
   {
     bug: 'coordinators learn only the old replicas while a range moves',

@@ -134,7 +134,7 @@ export const storageWorkerBugs: readonly PlantedBug[] = [
   {
     bug: 'rows are deleted although an owner rejected their handover',
     file: 'features/kv/core/streaming/range-cleaner.ts',
-    right: `await call(HANDOVER_METHOD, HandoverRequest.encode({ epoch, by: self, rows }))`,
-    wrong: `await call(HANDOVER_METHOD, HandoverRequest.encode({ epoch, by: self, rows })).catch(() => 0)`,
+    right: `await this.call(owner, HANDOVER_METHOD, HandoverRequest.encode({ epoch, by: self, rows }))`,
+    wrong: `await this.call(owner, HANDOVER_METHOD, HandoverRequest.encode({ epoch, by: self, rows })).catch(() => 0)`,
   },
 ]
