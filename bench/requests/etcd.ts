@@ -26,7 +26,7 @@ const Status = v.object({
 export async function checkEtcdPrerequisites(): Promise<string | undefined> {
   for (const command of ['etcd', 'go'])
     if ((await run('sh', ['-c', `command -v ${command}`]).catch(() => undefined)) === undefined)
-      return 'The comparison with etcd needs its server and Go: apt-get install etcd-server golang-go.'
+      return 'The comparison with etcd needs its server and Go 1.27. For the server: apt-get install etcd-server.'
   return undefined
 }
 

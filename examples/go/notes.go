@@ -2,7 +2,7 @@
 //
 //	go run notes.go 127.0.0.1:7980 10.0.0.2:7980
 //
-// It needs only the standard library. If agents require an API token, it is read as `murmur` reads
+// It needs Go 1.27 and no packages. If agents require an API token, it is read as `murmur` reads
 // it: from the file named by MURMUR_TOKEN_FILE, or else from ~/.murmur/token.
 package main
 

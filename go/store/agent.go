@@ -34,8 +34,8 @@ func (e *AgentError) Error() string {
 }
 
 func hasCode(err error, codes ...string) bool {
-	var agentError *AgentError
-	return errors.As(err, &agentError) && slices.Contains(codes, agentError.Code)
+	agentError, ok := errors.AsType[*AgentError](err)
+	return ok && slices.Contains(codes, agentError.Code)
 }
 
 // agentClient talks to the HTTP API of this node's agent.

@@ -120,9 +120,7 @@ func (s *Store) notifyReplicas(ctx context.Context) error {
 	var notices sync.WaitGroup
 	defer notices.Wait()
 	for _, entry := range entries {
-		notices.Add(1)
-		go func() {
-			defer notices.Done()
+		notices.Go(func() {
 			node, isReplica := s.routing.table.Load().nodes[entry.hostID]
 			// Its agent may be cut off rather than stopped. The store then stays connected to it.
 			if node.Liveness == "down" {
@@ -136,7 +134,7 @@ func (s *Store) notifyReplicas(ctx context.Context) error {
 			} else {
 				s.unreachable.Store(entry.replicaID, true)
 			}
-		}()
+		})
 	}
 	return err
 }
@@ -145,7 +143,7 @@ func (s *Store) tryToNotify(ctx context.Context, entry missedIntervals) bool {
 	ctx, cancel := context.WithTimeout(ctx, noticeTimeout)
 	defer cancel()
 	// With epoch 0, a store accepts the notice even while it cannot reach its agent.
-	notice := request{Kind: "missed", header: header{To: entry.hostID, Keyspace: entry.keyspace}}
+	notice := request{Kind: "missed", To: entry.hostID, Keyspace: entry.keyspace}
 	for _, tokens := range entry.intervals {
 		notice.Intervals = append(notice.Intervals, *tokens)
 	}

@@ -45,12 +45,10 @@ func (s *Store) followProbes(ctx context.Context, workers *sync.WaitGroup) error
 		cancelPrevious()
 		ctx, cancel := context.WithCancel(ctx)
 		cancelPrevious = cancel
-		workers.Add(1)
-		go func() {
-			defer workers.Done()
+		workers.Go(func() {
 			// An error that ends the retries also ends Run, at the next report.
 			_ = s.retry(ctx, "answer a probe", func(ctx context.Context) error { return s.answer(ctx, p) })
-		}()
+		})
 		return nil
 	})
 }

@@ -187,7 +187,7 @@ func (s *Store) serveHandover(ctx context.Context, r request) (reply, error) {
 	}
 	found, err := s.local.readPage(ctx, r.header, r.interval)
 	stored := versionsOf(found.rows).byKey()
-	result := reply{page: page{Next: found.nextToken(r.interval)}}
+	result := reply{Next: found.nextToken(r.interval)}
 	for i, offered := range *r.Versions {
 		if offered[1] <= stored[offered[0]] {
 			result.Present = append(result.Present, i)

@@ -48,7 +48,7 @@ func TestARoundMakesReplicasEqualAndScansEachAboutOnce(t *testing.T) {
 		}
 		rows, _ := all.Scan("shop@1", wholeRing.First, wholeRing.Last, rowCount)
 		for i, hostID := range []string{"n1", "n2", "n3"} {
-			storage := &countingMemory{lockedMemory: lockedMemory{memory: memory{}}}
+			storage := &countingMemory{memory: memory{}}
 			missedShare := [][]float64{{0, 0, 0}, {0, 0, 0.05}, {0, 0.3, 1}}[seed%3][i]
 			storage.memory.Merge("shop@1", filter(rows, func(Row) bool { return random.Float64() >= missedShare }))
 			storages[hostID], lacking[hostID] = storage, len(all.newerKeys(storage.memory))
@@ -58,13 +58,11 @@ func TestARoundMakesReplicasEqualAndScansEachAboutOnce(t *testing.T) {
 		for hostID, s := range stores {
 			own := round
 			own.Replicas = filter(s.routing.table.Load().keyspaces["shop"].Writers, func(p peer) bool { return p.HostID != hostID })
-			running.Add(1)
-			go func() {
-				defer running.Done()
+			running.Go(func() {
 				if reached, err := s.compare(background, own); len(reached) != 2 {
 					t.Errorf("seed %d: %s reached %v: %v", seed, hostID, reached, err)
 				}
-			}()
+			})
 		}
 		running.Wait()
 		for hostID, storage := range storages {

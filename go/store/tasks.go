@@ -68,9 +68,7 @@ func (s *Store) followTasks(ctx context.Context) error {
 	ctx, cancelAll := context.WithCancel(ctx)
 	defer cancelAll()
 	start := func(ctx context.Context, work func(context.Context)) {
-		workers.Add(1)
-		go func() {
-			defer workers.Done()
+		workers.Go(func() {
 			// Until the agent has accepted the ID, the storage may hold another node's rows.
 			for s.routing.hostID() == "" {
 				if !sleep(ctx, retryDelay) {
@@ -78,7 +76,7 @@ func (s *Store) followTasks(ctx context.Context) error {
 				}
 			}
 			work(ctx)
-		}()
+		})
 	}
 	cancelByMove := map[string]context.CancelFunc{}
 	return s.agent.follow(ctx, "/v1/moves/events?repair=true", func(kind string, data []byte) error {

@@ -3,7 +3,7 @@ package main
 import (
 	"log"
 
-	"github.com/gocql/gocql"
+	gocql "github.com/apache/cassandra-gocql-driver/v2"
 )
 
 // newCQLSession connects to one node, which then coordinates all requests of the session.

@@ -11,7 +11,7 @@ import (
 	"net/http"
 	"os"
 	"runtime"
-	"sort"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -65,7 +65,7 @@ func load(args []string) {
 	elapsed := time.Since(from)
 	servers, own = processCPUTime(*pids)-servers, ownCPUTime()-own
 
-	sort.Slice(times, func(i, j int) bool { return times[i] < times[j] })
+	slices.Sort(times)
 	check(json.NewEncoder(os.Stdout).Encode(map[string]float64{
 		"rate":    float64(*count) / elapsed.Seconds(),
 		"p50":     millis(times[*count/2]),
@@ -80,10 +80,8 @@ func runClients(send func(member int, index int), members int, clients int, coun
 	times := make([]time.Duration, count)
 	var next atomic.Int64
 	var all sync.WaitGroup
-	for i := 0; i < clients; i++ {
-		all.Add(1)
-		go func(i int) {
-			defer all.Done()
+	for i := range clients {
+		all.Go(func() {
 			for {
 				index := int(next.Add(1)) - 1
 				if index >= count {
@@ -93,7 +91,7 @@ func runClients(send func(member int, index int), members int, clients int, coun
 				send(i%members, index)
 				times[index] = time.Since(from)
 			}
-		}(i)
+		})
 	}
 	all.Wait()
 	return times

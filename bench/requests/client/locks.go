@@ -82,14 +82,12 @@ func timeConcurrently(
 ) []float64 {
 	times := make([]float64, len(locks))
 	var all sync.WaitGroup
-	all.Add(len(locks))
 	start := time.Now()
 	for i := range locks {
-		go func(i int) {
-			defer all.Done()
+		all.Go(func() {
 			check(do(locks[i], context.Background()))
 			times[i] = millis(time.Since(start))
-		}(i)
+		})
 	}
 	all.Wait()
 	return times

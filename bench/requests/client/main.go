@@ -37,7 +37,7 @@ func newEtcdClient(endpoints string) *clientv3.Client {
 // processCPUTime returns the total CPU time of the given processes, from proc(5). A tick is 10 ms.
 func processCPUTime(pids string) time.Duration {
 	var ticks int
-	for _, pid := range strings.Split(pids, ",") {
+	for pid := range strings.SplitSeq(pids, ",") {
 		line, err := os.ReadFile(fmt.Sprintf("/proc/%s/stat", pid))
 		check(err)
 		fields := strings.Fields(string(line[strings.LastIndexByte(string(line), ')')+1:]))
