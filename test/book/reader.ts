@@ -10,11 +10,11 @@ export function isInstalled(commandLine: string, minMinorVersion: number): boole
 }
 
 export function hasGo(): boolean {
-  return isInstalled('go version', 23)
+  return isInstalled('go version', 27)
 }
 
 export function hasRust(): boolean {
-  return isInstalled('cargo --version', 85)
+  return isInstalled('cargo --version', 100)
 }
 
 /**

@@ -65,7 +65,7 @@ impl Part for Facts {
         let rumors = self.take_rumors(&Table::new());
         self.send_facts(out, &peer, "news", &rumors);
         self.round += 1;
-        if self.round % ANTI_ENTROPY_ROUNDS == 0 && !self.known.is_empty() {
+        if self.round.is_multiple_of(ANTI_ENTROPY_ROUNDS) && !self.known.is_empty() {
             out.send(&peer, &["digest", &self.digest()]);
         }
     }

@@ -130,13 +130,13 @@ fn start_in(words: &[&str], now: Millis) -> Start {
     let [me, peers, seed, ref disk @ ..] = *words else {
         panic!("no start: {words:?}");
     };
-    let pairs = disk.chunks_exact(2);
+    let pairs = disk.as_chunks().0.iter();
     Start {
         me: me.into(),
         peers: peers.split_terminator(',').map(String::from).collect(),
         random: Random(seed.parse().expect("a seed is a number")),
         now,
-        disk: pairs.map(|kept| (kept[0].into(), kept[1].into())).collect(),
+        disk: pairs.map(|&[k, v]| (k.into(), v.into())).collect(),
     }
 }
 
