@@ -17,7 +17,16 @@ mkdirSync(folder, { recursive: true })
 const clock = join(folder, 'clock.so')
 // Replace the library by an atomic rename, because concurrent runs may be using it.
 const fresh = `${clock}.${process.pid}`
-execFileSync('cc', ['-O2', '-shared', '-fPIC', '-o', fresh, join(here, 'preload/clock.c'), '-ldl'])
+execFileSync('cc', [
+  '-std=gnu23',
+  '-O2',
+  '-shared',
+  '-fPIC',
+  '-o',
+  fresh,
+  join(here, 'preload/clock.c'),
+  '-ldl',
+])
 renameSync(fresh, clock)
 for (const goArgs of [['vet'], ['test'], ['build', '-o', join(folder, 'judge')]])
   execFileSync('go', [...goArgs, '.'], { cwd: here, stdio: ['ignore', 'ignore', 'inherit'] })

@@ -24,22 +24,22 @@ enum { DEVICE = 0, DESCRIPTOR = 1, SPACE = 2 };
 static atomic_int fault, first, count, seen, fails_log_sync;
 
 #define REAL(name) \
-  ({ static void *real; (__typeof__(&name))(real ?: (real = dlsym(RTLD_NEXT, #name))); })
+  ({ static void *real; (typeof(&name))(real ?: (real = dlsym(RTLD_NEXT, #name))); })
 
-static int fails(const char *path, int needs) {
+static bool fails(const char *path, int needs) {
   int error = fault;
   const char *root = getenv("FAULT_ROOT");
-  if (error == 0 || strncmp(path, root, strlen(root)) != 0) return 0;
-  if (error == EMFILE && !(needs & DESCRIPTOR)) return 0;
-  if (error == ENOSPC && !(needs & SPACE)) return 0;
+  if (error == 0 || strncmp(path, root, strlen(root)) != 0) return false;
+  if (error == EMFILE && !(needs & DESCRIPTOR)) return false;
+  if (error == ENOSPC && !(needs & SPACE)) return false;
   int index = seen++;
-  if (index < first || index >= first + count) return 0;
+  if (index < first || index >= first + count) return false;
   errno = error;
-  return 1;
+  return true;
 }
 
 static const char *path_of(int fd) {
-  static __thread char path[4096];
+  static thread_local char path[4096];
   char link[32];
   int saved = errno;
   snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
@@ -49,7 +49,7 @@ static const char *path_of(int fd) {
   return path;
 }
 
-static int fails_fd(int fd, int needs) { return fault != 0 && fails(path_of(fd), needs); }
+static bool fails_fd(int fd, int needs) { return fault != 0 && fails(path_of(fd), needs); }
 
 int access(const char *path, int mode) {
   int skip, length, error;
@@ -96,7 +96,8 @@ int fsync(int fd) { return fails_fd(fd, SPACE) ? -1 : 0; }
 
 /* A failed write stores half of its bytes. */
 size_t (fwrite_unlocked)(const void *bytes, size_t size, size_t n, FILE *file) {
-  int is_failing = fails_fd(fileno(file), SPACE), error = errno;
+  bool is_failing = fails_fd(fileno(file), SPACE);
+  int error = errno;
   size_t written = REAL(fwrite_unlocked)(bytes, size, is_failing ? n / 2 : n, file);
   if (is_failing) errno = error;
   return written;
@@ -106,7 +107,7 @@ size_t (fwrite_unlocked)(const void *bytes, size_t size, size_t n, FILE *file) {
   type (name) parameters { return is_failing ? failure : REAL(name) arguments; }
 
 WRAP(FILE *, fopen64, (const char *p, const char *m), (p, m),
-     fails(p, DESCRIPTOR | (*m == 'r' ? 0 : SPACE)), NULL)
+     fails(p, DESCRIPTOR | (*m == 'r' ? 0 : SPACE)), nullptr)
 WRAP(size_t, fread_unlocked, (void *b, size_t s, size_t n, FILE *f), (b, s, n, f),
      fails_fd(fileno(f), DEVICE), 0)
 WRAP(int, fflush_unlocked, (FILE *f), (f), fails_fd(fileno(f), SPACE), EOF)
@@ -119,8 +120,8 @@ WRAP(int, mkdir, (const char *p, mode_t m), (p, m), fails(p, SPACE), -1)
 WRAP(int, link, (const char *p, const char *q), (p, q), fails(p, SPACE), -1)
 WRAP(int, rename, (const char *p, const char *q), (p, q), fails(p, SPACE), -1)
 WRAP(int, unlink, (const char *p), (p), fails(p, DEVICE), -1)
-WRAP(DIR *, opendir, (const char *p), (p), fails(p, DESCRIPTOR), NULL)
-WRAP(struct dirent64 *, readdir64, (DIR *d), (d), fails_fd(dirfd(d), DEVICE), NULL)
+WRAP(DIR *, opendir, (const char *p), (p), fails(p, DESCRIPTOR), nullptr)
+WRAP(struct dirent64 *, readdir64, (DIR *d), (d), fails_fd(dirfd(d), DEVICE), nullptr)
 WRAP(int, scandir64,
      (const char *p, struct dirent64 ***l, int (*f)(const struct dirent64 *),
       int (*c)(const struct dirent64 **, const struct dirent64 **)),

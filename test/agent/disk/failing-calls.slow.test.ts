@@ -21,6 +21,7 @@ const testWithPreload = canPreload ? test : test.skip
 beforeAll(() => {
   if (canPreload)
     execFileSync('cc', [
+      '-std=gnu23',
       '-shared',
       '-fPIC',
       '-o',

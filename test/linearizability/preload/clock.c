@@ -16,29 +16,28 @@
 static volatile int64_t *offset;
 static int (*real)(clockid_t, struct timespec *);
 
-__attribute__((constructor)) static void map_offset_file(void) {
+[[gnu::constructor]] static void map_offset_file() {
   const char *path = getenv("JUDGE_CLOCK");
   real = dlsym(RTLD_NEXT, "clock_gettime");
-  if (path == NULL) return;
+  if (path == nullptr) return;
   int file = open(path, O_RDONLY | O_CLOEXEC);
   if (file < 0) return;
-  void *found = mmap(NULL, sizeof *offset, PROT_READ, MAP_SHARED, file, 0);
+  void *found = mmap(nullptr, sizeof *offset, PROT_READ, MAP_SHARED, file, 0);
   close(file);
   if (found != MAP_FAILED) offset = found;
 }
 
 int clock_gettime(clockid_t id, struct timespec *at) {
-  if (real == NULL) real = dlsym(RTLD_NEXT, "clock_gettime");
+  if (real == nullptr) real = dlsym(RTLD_NEXT, "clock_gettime");
   int result = real(id, at);
-  if (result != 0 || offset == NULL || (id != CLOCK_REALTIME && id != CLOCK_REALTIME_COARSE)) return result;
+  if (result != 0 || offset == nullptr || (id != CLOCK_REALTIME && id != CLOCK_REALTIME_COARSE)) return result;
   int64_t all = (int64_t)at->tv_sec * 1000000000 + at->tv_nsec + *offset;
   at->tv_sec = all / 1000000000;
   at->tv_nsec = all % 1000000000;
   return 0;
 }
 
-int gettimeofday(struct timeval *restrict at, void *restrict zone) {
-  (void)zone;
+int gettimeofday(struct timeval *restrict at, void *restrict) {
   struct timespec now;
   if (clock_gettime(CLOCK_REALTIME, &now) != 0) return -1;
   at->tv_sec = now.tv_sec;
@@ -49,6 +48,6 @@ int gettimeofday(struct timeval *restrict at, void *restrict zone) {
 time_t time(time_t *at) {
   struct timespec now;
   clock_gettime(CLOCK_REALTIME, &now);
-  if (at != NULL) *at = now.tv_sec;
+  if (at != nullptr) *at = now.tv_sec;
   return now.tv_sec;
 }

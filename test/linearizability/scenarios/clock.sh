@@ -3,7 +3,7 @@
 # win?
 cd "$(dirname "$0")" && . ./hosts.sh
 AHEAD=$work/clock.so
-cc -O2 -shared -fPIC -o "$AHEAD" ../preload/clock.c -ldl
+cc -std=gnu23 -O2 -shared -fPIC -o "$AHEAD" ../preload/clock.c -ldl
 node -e 'const b = Buffer.alloc(8); b.writeBigInt64LE(BigInt(process.argv[2]) * 1000000000n); require("fs").writeFileSync(process.argv[1], b)' "$work/ahead" "${1:-3}"
 hosts 5 --kv
 murmur 1 keyspace create shop --replication dc1=3 --wait >/dev/null 2>&1
