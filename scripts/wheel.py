@@ -30,6 +30,7 @@ def main():
     os.execv(node, args)
 '''
 
+# The wheel is installed with a server's own Python, which only starts Node, so it accepts old versions.
 METADATA = f"""Metadata-Version: 2.1
 Name: murmuration-cluster
 Version: {version}

@@ -1,4 +1,4 @@
-"""A storage engine in a separate process: SQLite, using only Python's standard library.
+"""A storage engine in a separate process: SQLite, using only the standard library of Python 3.15.
 
     python3 engine.py rows.sqlite engine.sock
     murmur agent --kv --storage unix:engine.sock

@@ -3,7 +3,7 @@
     python3 growth.py
     python3 growth.py --nodes 10,30,100,300 --seeds 1-50 --murmur "node ../../dist/murmur.js"
 
-Needs Python 3.9 and `murmur`; the plot also needs matplotlib. Each sweep is saved in its own
+Needs Python 3.15 and `murmur`; the plot also needs matplotlib. Each sweep is saved in its own
 folder, whose name is printed. After Ctrl-C, the same command resumes the sweep.
 """
 

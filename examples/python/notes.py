@@ -2,7 +2,7 @@
 
     python3 notes.py 127.0.0.1:7980 10.0.0.2:7980
 
-Needs Python 3.9 and no packages. If agents require an API token, it is read as `murmur` reads it:
+Needs Python 3.15 and no packages. If agents require an API token, it is read as `murmur` reads it:
 from the file named by MURMUR_TOKEN_FILE, or else from ~/.murmur/token.
 """
 

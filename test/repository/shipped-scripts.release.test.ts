@@ -16,7 +16,11 @@ function listShippedFiles(suffix: string): string[] {
 }
 
 for (const { linter, flags, suffix } of [
-  { linter: 'ruff', flags: ['check', '--isolated', '--no-cache'], suffix: '.py' },
+  {
+    linter: 'ruff',
+    flags: ['check', '--isolated', '--no-cache', '--target-version=py315'],
+    suffix: '.py',
+  },
   { linter: 'shellcheck', flags: ['--norc'], suffix: '.sh' },
 ]) {
   const testWithLinter = findOnPath(linter, process.env['PATH'] ?? '') === null ? test.skip : test

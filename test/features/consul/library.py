@@ -2,6 +2,8 @@
 
 The arguments are ports on 127.0.0.1, each with a server that returns one fixed response. For each
 kind of request, prints per port what the Consul library returns or how Patroni treats its error.
+
+It runs with Debian's own Python, for which Patroni and its Consul library are packaged.
 """
 import json
 import socket
