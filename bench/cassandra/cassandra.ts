@@ -3,7 +3,7 @@
  * uses. Jolokia, an agent in each JVM, serves that interface as JSON.
  */
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { basename, delimiter, resolve } from 'node:path'
 import * as v from 'valibot'
@@ -12,6 +12,9 @@ import type { Servers } from '../requests/comparison.js'
 import { getHost, REPLICATION_FACTOR, SEEDS } from './system.js'
 import type { MemberState, NodeName, System, View } from './system.js'
 
+/** The newest Java that Cassandra 5.0 supports. It does not start on Java 25. */
+const JAVA_VERSION = 17
+const JVM_FOLDER = '/usr/lib/jvm'
 const HEAP = '512m'
 const TOKENS_PER_NODE = 16
 const JOLOKIA_PORT = 8778
@@ -51,6 +54,7 @@ const StringMap = v.record(v.string(), v.string())
 const JolokiaResponse = v.object({ value: v.optional(v.unknown()), error: v.optional(v.string()) })
 
 export class Cassandra implements System {
+  private readonly java = findJava()
   private readonly classPath: string
   private readonly client: string
   private readonly seedTokens: readonly string[]
@@ -68,11 +72,11 @@ export class Cassandra implements System {
   prepareNode(node: NodeName): [string, ...string[]] {
     const jolokia = `host=${getHost(node)},port=${JOLOKIA_PORT},executor=cached,discoveryEnabled=false`
     return [
-      'java',
+      this.java,
       ...this.configure(node, this.seedTokens[SEEDS.indexOf(node)]),
       ...[`-Xms${HEAP}`, `-Xmx${HEAP}`, '-Dcassandra-foreground=yes'],
       `-javaagent:${this.findJar('jamm')}`,
-      `-javaagent:${this.findJar('jolokia-jvm')}=${jolokia}`,
+      `-javaagent:${this.findJar('jolokia-agent-jvm')}=${jolokia}`,
       'org.apache.cassandra.service.CassandraDaemon',
     ]
   }
@@ -117,7 +121,7 @@ export class Cassandra implements System {
   private generateSeedTokens(): string[] {
     const counts = ['-n', SEEDS.length, '-t', TOKENS_PER_NODE, '--rf', REPLICATION_FACTOR]
     const tool = ['org.apache.cassandra.tools.GenerateTokens', ...counts.map(String)]
-    const output = execFileSync('java', [...this.configure('n1'), ...tool], { encoding: 'utf8' })
+    const output = execFileSync(this.java, [...this.configure('n1'), ...tool], { encoding: 'utf8' })
     // The tool has no other format than a list in brackets for each node.
     const lists = output.match(/(?<=^Node .*\[)[-\d, ]+(?=\]$)/gm) ?? []
     if (lists.length !== SEEDS.length) throw new Error(`generatetokens printed: ${output}`)
@@ -161,6 +165,22 @@ export class Cassandra implements System {
   }
 }
 
+/** Returns the `java` of the supported version, from JAVA_HOME or the distribution's packages. */
+function findJava(): string {
+  const packaged = existsSync(JVM_FOLDER) ? readdirSync(JVM_FOLDER) : []
+  const home = [process.env['JAVA_HOME'] ?? [], packaged.map((name) => resolve(JVM_FOLDER, name))]
+    .flat()
+    .find(isSupportedJava)
+  if (home === undefined)
+    throw new Error(`Cassandra needs Java ${JAVA_VERSION}. Install it, or set JAVA_HOME to it.`)
+  return resolve(home, 'bin/java')
+}
+
+function isSupportedJava(home: string): boolean {
+  const file = resolve(home, 'release')
+  return existsSync(file) && readFileSync(file, 'utf8').includes(`JAVA_VERSION="${JAVA_VERSION}`)
+}
+
 async function readAttributes<T extends v.ObjectEntries>(node: NodeName, schemas: T) {
   const value = await callJmx(node, { type: 'read', attribute: Object.keys(schemas) })
   return v.parse(v.object(schemas), value)
@@ -169,7 +189,8 @@ async function readAttributes<T extends v.ObjectEntries>(node: NodeName, schemas
 async function callJmx(node: NodeName, request: object): Promise<unknown> {
   const body = JSON.stringify({ mbean: 'org.apache.cassandra.db:type=StorageService', ...request })
   const url = `http://${getHost(node)}:${JOLOKIA_PORT}/jolokia/?includeStackTrace=false`
-  const response = await fetch(url, { method: 'POST', body })
+  const headers = { 'content-type': 'application/json' }
+  const response = await fetch(url, { method: 'POST', headers, body })
   const { value, error } = v.parse(JolokiaResponse, await response.json())
   if (error !== undefined) throw new Error(`${node}: ${error}`)
   return value

@@ -12,8 +12,9 @@
     </dependency>
     <dependency>
       <groupId>org.jolokia</groupId>
-      <artifactId>jolokia-jvm</artifactId>
-      <version>1.7.2</version>
+      <artifactId>jolokia-agent-jvm</artifactId>
+      <version>2.6.5</version>
+      <classifier>javaagent</classifier>
       <exclusions>
         <exclusion>
           <groupId>*</groupId>
