@@ -11,6 +11,7 @@ import {
   writeSnapshot,
   type SnapshotClasses,
 } from '../../../src/features/recording/core/snapshot-writer.js'
+import { snapshotLeaves } from './arbitrary.js'
 
 class Inner {
   private readonly list = new Float64Array([1.5, -0, NaN])
@@ -47,20 +48,8 @@ function roundTripOuter(value: unknown): Outer {
 
 describe('a snapshot', () => {
   test('of any plain value round-trips and re-encodes to the same bytes', async () => {
-    // `withTypedArray` would also draw arrays of big integers, which no state has.
-    const typedArray = fc.oneof(
-      fc.uint8Array(),
-      fc.uint8ClampedArray(),
-      fc.int8Array(),
-      fc.uint16Array(),
-      fc.int16Array(),
-      fc.uint32Array(),
-      fc.int32Array(),
-      fc.float32Array(),
-      fc.float64Array(),
-    )
     const values = fc.anything({
-      values: [fc.anything({ maxDepth: 0 }), typedArray],
+      values: snapshotLeaves,
       withMap: true,
       withSet: true,
       withSparseArray: true,
