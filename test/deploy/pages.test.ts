@@ -9,8 +9,10 @@ const read = (path: string): string => readFileSync(path, 'utf8')
 
 /** Prefixes of the commands that no script runs, by page. */
 const NOT_RUN: Readonly<Record<string, readonly string[]>> = {
-  // The simulator and the book have their own tests. None of these deploys anything.
+  // The simulator, the settings and the book have their own tests. None of these deploys anything.
   'README.md': [
+    'murmur simulate cluster',
+    'murmur config set phiThreshold',
     'murmur simulate convergence',
     'murmur simulate rebalance',
     'npm run book:serve',
