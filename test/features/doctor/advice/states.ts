@@ -136,12 +136,10 @@ function withPartition(
   if (hasKeyMismatch)
     for (const host of hosts) {
       const other = hosts.find((each) => isolated.includes(each) !== isolated.includes(host))
-      publishFinding(
-        world,
-        host,
-        'key.unknown',
-        `${other?.address} has another key 1 than this node`,
-      )
+      const { address } = assertDefined(other, 'a host on the other side')
+      const peers = [{ address, problem: 'different-key', keyId: 1 } as const]
+      const value = encodeFindings([createFinding('key.unknown', { peers })])
+      world.sendCommand(host, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
     }
   world.run(3000)
   const fix = (): void => {
