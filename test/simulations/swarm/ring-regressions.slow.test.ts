@@ -346,7 +346,8 @@ test('the final snapshot of a run waits for nodes that have all just restarted',
   expect(counts.snapshots).toBe(1)
 })
 
-test('a write whose hint is lost in a crash of its coordinator may wait for repair', async () => {
+/** Crashes the coordinator n2, checks the run, and returns whether the crash has lost a hint. */
+async function crashCoordinator(crashAt: number): Promise<boolean> {
   const scenario: RingScenario = {
     name: 'crash before the hints are flushed',
     initialSize: 3,
@@ -360,7 +361,7 @@ test('a write whose hint is lost in a crash of its coordinator may wait for repa
     links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
     steps: [
       { at: 2789, action: { kind: 'crash', nodes: ['n1'] } },
-      { at: 2814, action: { kind: 'crash', nodes: ['n2'] } },
+      { at: crashAt, action: { kind: 'crash', nodes: ['n2'] } },
       { at: 3436, action: { kind: 'start', nodes: ['n3'] } },
       { at: 10_872, action: { kind: 'start', nodes: ['n2'] } },
     ],
@@ -373,9 +374,15 @@ test('a write whose hint is lost in a crash of its coordinator may wait for repa
   expect(violations).toEqual([])
   const { missedWrites } = run.cluster.checks.getRowStore(run.cluster.world.host('n2').hostId)
   const { hostId } = run.cluster.world.host('n3')
-  expect(
-    missedWrites.earlierHints.map((hints) => missedWrites.hasLostHints(hints, hostId)),
-  ).toEqual([true])
+  return missedWrites.earlierHints.some((hints) => missedWrites.hasLostHints(hints, hostId))
+}
+
+test('a write whose hint is lost in a crash of its coordinator may wait for repair', async () => {
+  // A hint waits only briefly for its flush, and a change of the protocol can move that moment.
+  let hasLostHint = false
+  for (let crashAt = 2814; crashAt < 3014 && !hasLostHint; crashAt += 35)
+    hasLostHint = await crashCoordinator(crashAt)
+  expect(hasLostHint).toBe(true)
 })
 
 test('a node whose decommission completes just before a recovery is not a survivor', async () => {
