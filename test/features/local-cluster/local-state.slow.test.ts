@@ -31,6 +31,7 @@ import { findRequiredApi, startCluster } from '../../../src/features/local-clust
 import { listLocalAgents } from '../../../src/cli/client/local-agents.js'
 import { resolveTargetUrl } from '../../../src/cli/client/target.js'
 import { watchCluster } from '../../../src/cli/layout/cluster-watcher.js'
+import { createAdvice, toApiStep } from '../../../src/base/advice.js'
 import { buildProgram } from '../../../src/cli/program.js'
 import { discardFailedAgent } from '../../../src/features/local-cluster/cli/discard.js'
 import { waitForOwnership } from '../../../src/features/local-cluster/cli/join-wait.js'
@@ -651,7 +652,13 @@ test('the advice for a rejected new agent includes the API address of its cluste
     ({ url = '' }, response) => {
       if (!url.startsWith('/v1/events'))
         return sendJson(response, { ...clusterStatus([nodeStatus(2)]), epoch: 1 })
-      const event = { time: '', event: 'ring.refused', reason: 'See `murmur status`.' }
+      const { next: reason, steps } = createAdvice({ do: 'run', argv: ['murmur', 'status'] })
+      const event = {
+        time: '',
+        event: 'ring.refused',
+        reason,
+        steps: steps.map((step) => toApiStep(step)),
+      }
       response.writeHead(200).write(`id: 1-1\ndata: ${JSON.stringify(event)}\n\n`)
     },
     async (api) => {
