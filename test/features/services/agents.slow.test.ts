@@ -98,7 +98,7 @@ test('a killed service disappears from DNS, is reported, and returns when restar
   await until(hasFinding)
   const { evidence } = await new Client({ agents: n2.api }).explain('n1')
   expect(evidence.at(-1)?.detail).toBe(
-    `web:${port} is unhealthy: nothing is listening on TCP port ${port}`,
+    `web:${port} is failing: nothing is listening on TCP port ${port}`,
   )
   const restarted = await startServer(port)
   await until(() => serviceStates(n2, 'web')[0] === 'up')
