@@ -596,6 +596,7 @@ test.each([
 
 /** Harmless commands that advice and errors also suggest. Each must succeed exactly as written. */
 const HARMLESS_COMMANDS = [
+  'murmur health',
   'murmur describecluster',
   'murmur doctor',
   'murmur status',

@@ -18,6 +18,7 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
     'cluster/changes/proposals/prediction.ts',
     'cluster/changes/requests/departures.ts',
     'cluster/changes/requests/repeated-change.ts',
+    'reports/check-output.ts',
     'reports/departed-nodes.ts',
     'reports/departure-state.ts',
     'reports/findings/lock-findings.ts',
