@@ -165,7 +165,9 @@ describeWithBrowser(
         await waitForCanStop(page, 'yes', 5)
         await waitForFigure('Under-replicated ranges', /^0 of 80$/)
         expect(await page.getByRole('region', { name: 'State' }).textContent()).not.toContain('`')
-        await page.getByRole('row', { name: /^n2 up .* 127\.0\.0\.1:\d+ \d+\.\d+\.\d+ / }).waitFor()
+        await page
+          .getByRole('row', { name: /^n2 up .* 127\.0\.0\.1:\d+ \([\d.]+ ms\) \d+\.\d+\.\d+ / })
+          .waitFor()
         await page.getByRole('searchbox', { name: 'Key' }).fill('user:17')
         await clickButton('Find')
         await waitForText(/^Replicas of user:17: n\d, n\d, n\d\.$/)
@@ -618,7 +620,9 @@ describeWithBrowser(
       test("has the nodes on the first screen, and a node's hidden columns in its details", async () => {
         const tab = await browser.newPage()
         await editResponses(tab, /v1\/status/, (json) =>
-          withRequestRate(json).replaceAll(/"load": ?\w+/g, '"load":7340032'),
+          withRequestRate(json)
+            .replaceAll(/"load": ?\w+/g, '"load":7340032')
+            .replaceAll(/"rtt": ?[\d.]+/g, '"rtt":42'),
         )
         await tab.goto(cluster.url('n1'))
         await tab.locator('.ring .node').first().waitFor()
@@ -629,7 +633,9 @@ describeWithBrowser(
         }
         await tab.setViewportSize(PHONE.viewport)
         await clickButton('n2', tab)
-        const hidden = await tab.locator('tr.up.chosen td:not(:visible)').allTextContents()
+        const cells = await tab.locator('tr.up.chosen td:not(:visible)').allTextContents()
+        // The cell of the address has the round trip in parentheses.
+        const hidden = cells.flatMap((text) => text.split(/ \(|\)$/))
         expect(hidden).toEqual(expect.arrayContaining(['12345', expect.stringMatching(/^7/)]))
         const details = await tab.locator('.detail').innerText()
         expect(hidden.filter((text) => !details.includes(text))).toEqual([])
