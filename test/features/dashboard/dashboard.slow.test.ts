@@ -788,6 +788,17 @@ describeWithBrowser(
 
     /** Decommissions n5. The page must show when that is complete. */
     async function expectDecommission(): Promise<void> {
+      const setThroughput = async (limit: string): Promise<void> => {
+        const set = ['set', 'streamThroughput', limit, '--node', 'n5', '--api', 'n1']
+        expect(await cluster.runInProcess('config', ...set)).toMatchObject({ code: 0, err: '' })
+      }
+      // Without rows and a low limit, the movement could end between two refreshes of the page.
+      for (let row = 0; row < 100; row++)
+        await fetch(`${cluster.url('n1')}/v1/kv/shop/${row}`, {
+          method: 'PUT',
+          body: 'x'.repeat(200_000),
+        })
+      await setThroughput('1')
       const ownPage = await openPage(cluster.url('n5'))
       await clickButton('n5')
       await clickButton('Decommission n5')
@@ -796,7 +807,8 @@ describeWithBrowser(
       await dialog.getByRole('cell', { name: 'shop' }).first().waitFor()
       await dialog.getByLabel('To confirm').fill('n5')
       await dialog.getByRole('button', { name: 'Decommission n5' }).click()
-      await waitForText(/remaining|streaming is complete/)
+      await waitForText(/remaining/)
+      await setThroughput('32')
       await clickButton('Close')
       await page.getByRole('button', { name: 'n5', exact: true }).waitFor({ state: 'detached' })
       const steps = page.locator('.change-steps', { hasText: 'n5' }).getByRole('listitem')
