@@ -82,7 +82,12 @@ test('members of both versions follow restarts and compacted metadata, and toler
   })
   const blocker = await startMember('blocker', { encryption: 'off', seeds: [seed.address] })
   await blocker.membership.joined
-  const options = { name: 'old', bind: await freeAddress(), seeds: [seed.address] }
+  const options = {
+    name: 'old',
+    bind: await freeAddress(),
+    seeds: [seed.address],
+    encryption: 'off',
+  }
   let seen: ClusterMember[] = []
   const startOld = () => {
     const child = spawn(process.execPath, [
