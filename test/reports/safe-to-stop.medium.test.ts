@@ -52,7 +52,14 @@ function createViews(
   const members = (encoded?.record.members ?? []).map(({ hostId, name }) => {
     const value = rejectingWrites.includes(name) ? encodeReplicaState('rejecting-writes') : null
     const facts = value === null ? [] : [{ key: REPLICA_STATE_METADATA_KEY, value, version: 1 }]
-    const member: Partial<MemberView> = { hostId, name, since: 0, gone: null, facts }
+    const member: Partial<MemberView> = {
+      hostId,
+      name,
+      role: 'storing',
+      since: 0,
+      gone: null,
+      facts,
+    }
     return { ...member, liveness: liveness[name] ?? 'up' } as MemberView
   })
   const view = { self: hostIdFor('n1'), members } as unknown as GossipView

@@ -25,14 +25,19 @@ class Process {
       throw error
     })
     this.reporter = new PauseReporter(scope, {
-      report: ({ evidence }) => void this.updates.push({ at: this.now, evidence }),
-      clear: () => void this.updates.push({ at: this.now, evidence: null }),
+      report: ({ code, evidence }) => this.record(code, evidence),
+      clear: (code) => this.record(code, null),
     })
     this.reporter.start()
   }
 
   get evidence(): (object | null)[] {
     return this.updates.map(({ evidence }) => evidence)
+  }
+
+  private record(code: string, evidence: object | null): void {
+    expect(code).toBe('node.stalled')
+    this.updates.push({ at: this.now, evidence })
   }
 
   run(spanMs: Millis): void {
