@@ -7,7 +7,7 @@
  *
  * Pauses happen on a mostly idle core too, when the store's threads take it for a moment, and are
  * hardly longer under a heavy load. So a pause has one price, however many timers it delays, which
- * follows from the requests that it delays. A few clients then cost almost nothing.
+ * follows from the requests that it delays. An occasional request then costs little.
  */
 import type { Millis } from '../../../base/machine.js'
 import type { WorkerClock } from '../../../base/timers.js'
@@ -16,8 +16,11 @@ import type { WorkerClock } from '../../../base/timers.js'
 const LATE_WAKEUP_MS = 5
 /** The rate never backs off below this fraction of the configured rate. */
 const MIN_RATE_FRACTION = 1 / 16
-/** Five requests that a pause delays can halve the rate. */
-const BACKOFF_PER_DELAYED_REQUEST = 0.2
+/**
+ * A pause can halve the rate if it delays a request in one of five cases. With less, a join is faster,
+ * but the receiver's compactions fall behind, and hold up the requests for the ranges that move.
+ */
+const BACKOFF_PER_DELAYED_REQUEST = 5
 /** The rate grows by this share with each timer that fires on time. */
 const RECOVERY_PER_STEP = 0.1
 /** Timers that come sooner count in part, or a high limit would undo every pause at once. */

@@ -89,13 +89,16 @@ describe('the rate limiter', () => {
 })
 
 describe('beside clients, the rate limiter', () => {
-  test.each([10, 25, 40])('hardly slows down for a few that pauses of %i ms delay', async (ms) => {
-    expect(await measureShare({ pause: [ms, 200], requestsPerSecond: 20 })).toBeGreaterThan(0.85)
-  })
+  test.each([10, 25, 40])(
+    'hardly slows down for one request a second, with pauses of %i ms',
+    async (ms) => {
+      expect(await measureShare({ pause: [ms, 200], requestsPerSecond: 1 })).toBeGreaterThan(0.85)
+    },
+  )
 
   test('yields more as the clients send more', async () => {
     const shares: number[] = []
-    for (const requestsPerSecond of [0, 20, 300, 2000])
+    for (const requestsPerSecond of [0, 1, 10, 300])
       shares.push(await measureShare({ pause: [30, 500], requestsPerSecond }))
     expect(shares).toEqual(shares.toSorted((a, b) => b - a))
     expect(shares[2]).toBeGreaterThan(0.6)
@@ -103,7 +106,7 @@ describe('beside clients, the rate limiter', () => {
   })
 
   test('counts a pause once, however many ranges it delays', async () => {
-    const situation = { pause: [40, 500], requestsPerSecond: 100 } as const
+    const situation = { pause: [40, 500], requestsPerSecond: 4 } as const
     const alone = await measureShare({ ...situation, ranges: 1 })
     expect(await measureShare({ ...situation, ranges: 16 })).toBeGreaterThan(0.9 * alone)
   })
