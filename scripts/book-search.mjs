@@ -6,13 +6,16 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
 
-/** Edits the index with the library that the book's search box uses, and returns the whole search. */
+/**
+ * Indexes the edited sections with the library that the book's search box uses, and returns the whole
+ * search. An update of mdBook's own index leaves some of the old words in it.
+ */
 const EDIT_INDEX = `
-  const index = elasticlunr.Index.load(search.index)
+  const index = elasticlunr()
+  for (const field of search.index.fields) index.addField(field)
   search.doc_urls.forEach((url, id) => {
-    const section = index.documentStore.getDoc(id)
-    const body = edit(url, section.body)
-    if (body !== section.body) index.updateDoc({ ...section, body })
+    const section = search.index.documentStore.docs[id]
+    index.addDoc({ ...section, body: edit(url, section.body) })
   })
   JSON.stringify({ ...search, index })`
 
