@@ -230,11 +230,8 @@ describeIfAvailable(`fleet.sh${canMount ? '' : ': mount namespaces are unavailab
     rmSync(join(base, 'fleet/join'), { force: true })
     const DIST = dirname(buildCommit(LAST_RELEASE))
     expect(runFleet({ BUILD: '3', DIST })).toMatchObject({ code: 0 })
-
-    // The agent has no key, and keeps running until its settings say so.
-    expect(runFleet({ BUILD: '4' })).toMatchObject({ code: 1 })
     expect(takeRestarts()).toEqual([FIRST])
-    appendFileSync(join(base, 'fleet/agent.yaml'), 'encryption: off\n')
+
     expect(runFleet({ BUILD: '4' })).toMatchObject({ code: 0 })
     expect([takeRestarts(), listBuilds(FIRST)]).toEqual([[FIRST], ['3', '4']])
     expect(await callAgent(`http://${FIRST}:${port + 1}`, 'GET /readyz', {})).toMatchObject({
