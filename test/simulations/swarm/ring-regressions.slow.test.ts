@@ -1037,3 +1037,24 @@ test('an automatic rebalance that a decommission overtakes waits for rebalancePa
   }
   expect((await runRing(scenario, 1_900_286)).violations).toEqual([])
 })
+
+test('a read at ALL waits for a restored replica whose slow disk takes minutes to repair', async () => {
+  const scenario: RingScenario = {
+    name: 'a slow disk is restored from a backup',
+    initialSize: 4,
+    nodes: listNodeNames(4).map((name, i) => ({ ...createNodeSpec(name), dc: `dc${1 + (i % 2)}` })),
+    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+    tokens: 8,
+    replicationFactor: 3,
+    load: { clients: 6, keys: 4, pause: 250, fencing: false },
+    maxRowLatency: 1500,
+    maxWriteLatency: 200,
+    steps: [],
+    faultPhase: 5378,
+    repairInterval: 1000,
+    finalRowFaults: [{ kind: 'restore rows', node: 'n3' }],
+  }
+  const { violations, counts } = await runRing(scenario, 691)
+  expect(violations).toEqual([])
+  expect(counts['stale disks detected']).toBeGreaterThan(0)
+})

@@ -27,18 +27,20 @@ interface TakenSnapshot {
 
 /**
  * Reads all rows at the given level. Each that has a majority of its replicas must be readable.
+ * @param recoveryMs how long a replica that the level needs may reject requests
  * @returns whether they were
  */
 export async function checkAllRowsReadable(
   cluster: RingCluster,
   level: ConsistencyLevel,
+  recoveryMs: Millis = 0,
 ): Promise<boolean> {
   const { world, checks } = cluster
   const { exemptions } = checks
   const { unread } = cluster.clients.readAll(level)
   const countOverdue = (): number =>
     [...unread].filter((key) => checks.newest && hasReplicaQuorum(world, checks.newest, key)).length
-  await cluster.waitFor(() => countOverdue() === 0, READ_ALL_TIMEOUT_MS)
+  await cluster.waitFor(() => countOverdue() === 0, recoveryMs + READ_ALL_TIMEOUT_MS)
   const overdue = countOverdue()
   for (let i = overdue; i < unread.size; i++)
     exemptions.allow('a row without a majority of its replicas cannot be read')

@@ -174,7 +174,8 @@ async function checkRowFaultsRepaired(
   if (restore === undefined) return
   await cluster.idle(MAX_REPAIR_ROUND_MS)
   applyRowFault(cluster.world, cluster.checks, restore)
-  if (await checkAllRowsReadable(cluster, 'ALL'))
+  // A replica that has found its disk stale rejects requests until all its segments are repaired.
+  if (await checkAllRowsReadable(cluster, 'ALL', REPAIR_TIMEOUT_MS))
     await checkFaultRepaired(cluster, operator, restore)
 }
 
