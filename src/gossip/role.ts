@@ -17,18 +17,37 @@ export interface HasRole {
   readonly role: MemberRole
 }
 
-type Trait = 'ownsTokens' | 'entersRing' | 'isExpectedBack' | 'isReliedOn'
+type Trait = 'ownsTokens' | 'entersRing' | 'learnsRing' | 'isExpectedBack' | 'isReliedOn'
 
 const TRAITS: Readonly<Record<MemberRole, Readonly<Record<Trait, boolean>>>> = {
-  storing: { ownsTokens: true, entersRing: true, isExpectedBack: true, isReliedOn: true },
-  'tie-breaker': { ownsTokens: false, entersRing: true, isExpectedBack: true, isReliedOn: true },
+  storing: {
+    ownsTokens: true,
+    entersRing: true,
+    learnsRing: true,
+    isExpectedBack: true,
+    isReliedOn: true,
+  },
+  'tie-breaker': {
+    ownsTokens: false,
+    entersRing: true,
+    learnsRing: true,
+    isExpectedBack: true,
+    isReliedOn: true,
+  },
   'application-host': {
     ownsTokens: false,
     entersRing: false,
+    learnsRing: true,
     isExpectedBack: false,
     isReliedOn: false,
   },
-  'gossip-only': { ownsTokens: false, entersRing: false, isExpectedBack: false, isReliedOn: true },
+  'gossip-only': {
+    ownsTokens: false,
+    entersRing: false,
+    learnsRing: false,
+    isExpectedBack: false,
+    isReliedOn: true,
+  },
 }
 
 /** Whether a node owns ranges once it is in a ring. Only such a node can bootstrap one. */
@@ -39,6 +58,11 @@ export function ownsTokens({ role }: HasRole): boolean {
 /** Whether a node can become a member of a ring. The ring and its reports leave the others out. */
 export function entersRing({ role }: HasRole): boolean {
   return TRAITS[role].entersRing
+}
+
+/** Whether a node receives the ring record, and so follows the cluster-wide settings. */
+export function learnsRing({ role }: HasRole): boolean {
+  return TRAITS[role].learnsRing
 }
 
 /**

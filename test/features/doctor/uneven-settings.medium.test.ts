@@ -149,6 +149,13 @@ test('a cluster-wide value counts in place of the own one, except on an agent of
   expect(check(mixed)).toMatchObject([{ evidence: { nodes: ['n2', 'n3'], usualValue: '10' } }])
 })
 
+test('an application host counts the cluster-wide value in place of its own too', () => {
+  const config = [{ name: 'phiThreshold', value: '10' }]
+  const ring = createRingView(encodeRecord({ ...fourNodeRing.record, config }) ?? null)
+  const host = { ...createAgent({}, 0), role: 'application-host', gossipOnly: true } as const
+  expect(checkUnevenSettings(createGossipView(host, createAgent({}, 1)), ring)).toEqual([])
+})
+
 test('`config set` explains that a protocol setting is a flag of each agent', async () => {
   const context = new FakeContext()
   expect(await runCli(['config', 'set', 'probePeriod', '500'], context)).toBe(2)
