@@ -32,6 +32,7 @@ import {
   getNodesAt,
   findUnavailableIntervals,
 } from '../../../src/features/dashboard/page/past/history.js'
+import { getDrawnState } from '../../../src/features/dashboard/page/ring/node-styles.js'
 import { abbreviateNames, elideSharedAffixes } from '../../../src/cli/layout/short-names.js'
 import { computeTicks, createTimeline } from '../../../src/features/dashboard/page/past/timeline.js'
 import {
@@ -558,4 +559,11 @@ test('a table shortens long names only by what all share, so that they stay diff
   expect(shorten('web-1', 'web-2')).toEqual(['web-1', 'web-2'])
   const unlike = ['n1', 'ip-172-31-20-154.compute.internal', 'ip-172-31-21-154.compute.internal']
   expect(shorten(...unlike)).toEqual(unlike)
+})
+
+test('the ring draws a standby apart from a node that joins, unless it is down', () => {
+  const node = { hostId: 'a', name: 'n5', dc: 'dc1', rack: 'rack1', state: 'joining' } as const
+  expect(getDrawnState({ ...node, liveness: 'up' })).toBe('joining')
+  expect(getDrawnState({ ...node, liveness: 'up', standby: true })).toBe('standby')
+  expect(getDrawnState({ ...node, liveness: 'down', standby: true })).toBe('down')
 })

@@ -133,7 +133,7 @@ export function getNodesAt(
   now: readonly DrawnNode[],
 ): readonly DrawnNode[] {
   const areMembers = ranges !== undefined && ranges.epoch !== null
-  return (ranges?.nodes ?? now).flatMap(({ store: _currentStore, ...node }) => {
+  return (ranges?.nodes ?? now).flatMap(({ store: _store, standby: _standby, ...node }) => {
     const seen = livenesses.get(node.hostId) ?? node.liveness
     const isAbsent = seen === 'unknown' || seen === 'gone'
     if (isAbsent && !areMembers) return []

@@ -9,7 +9,7 @@ import { pointAt } from './circle.js'
 /** A node in the diagram, in its current or a past state. */
 export type DrawnNode = Pick<
   NodeResponse,
-  'hostId' | 'name' | 'dc' | 'rack' | 'liveness' | 'unknown' | 'state' | 'store'
+  'hostId' | 'name' | 'dc' | 'rack' | 'liveness' | 'unknown' | 'state' | 'standby' | 'store'
 >
 
 export interface PlacedNode {

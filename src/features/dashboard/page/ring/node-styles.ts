@@ -31,5 +31,6 @@ export function createNodeStyles(
 /** A node's liveness or, if it is up, its state in the ring. */
 export function getDrawnState(node: DrawnNode): string {
   const liveness = getReplicaLiveness(node)
-  return liveness === 'up' ? node.state : liveness
+  if (liveness !== 'up') return liveness
+  return node.standby ? 'standby' : node.state
 }

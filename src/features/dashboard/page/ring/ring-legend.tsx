@@ -14,7 +14,7 @@ interface RingLegendProps {
 }
 
 const TRACK = { d: 'M0 7H22', 'stroke-width': 8 } as const
-const NODE_STATES = ['joining', 'leaving', 'moving', 'suspect', 'down']
+const NODE_STATES = ['standby', 'joining', 'leaving', 'moving', 'suspect', 'down']
 const RANGE_STATES = { 'under-replicated': 'under-replicated', unavailable: 'no quorum' }
 
 export function RingLegend({ nodes, arcs, isMoving }: RingLegendProps) {
