@@ -4,7 +4,7 @@ import { formatCount } from '../../base/quantity.js'
 import { splitAddress } from '../../base/address.js'
 import { formatList } from '../../base/format-list.js'
 import type { Address } from '../../base/machine.js'
-import { msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
+import { command, msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
 import type { HostId } from '../../gossip/identity.js'
 import { defineFinding, EXAMPLE_HOST_ID, type NodeEvidence } from './definition.js'
 
@@ -283,13 +283,12 @@ export const NETWORK_FINDINGS = {
       'Check the load of its host',
       'Check the network for packet loss',
       hasAnsweredUdp ? '' : `Check that UDP port ${parsePort(address)} is open`,
+      msg`If live nodes are still marked down, raise the threshold with ${command('config set phiThreshold', 'PHI')}`,
     ],
     runbook: {
       examples: [{ node: 'n3', address: '10.0.0.3:7946', suspicions: 3, hasAnsweredUdp: true }],
+      background: 'A higher threshold [has a cost](detection.md#tune-the-detector).',
       check: "Run `murmur explain n3`. On the member's host, run `murmur info` and `vmstat 1`.",
-      fix: [
-        'If live nodes are still marked down, [raise `phiThreshold` with `config set`](detection.md#tune-the-detector)',
-      ],
     },
   }),
 

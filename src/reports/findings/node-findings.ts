@@ -62,6 +62,10 @@ export interface TakenDefault {
   readonly used: string
 }
 
+/** It names no value, because one below the present value would cause more downs. */
+const TOLERATE_SILENCE = msg`raise the silence that the cluster tolerates with
+  ${command('config set phiAcceptablePause', 'MILLISECONDS')}`
+
 export const NODE_FINDINGS = {
   'node.down': defineFinding<
     NodeEvidence & {
@@ -204,8 +208,12 @@ export const NODE_FINDINGS = {
         ? `The process paused ${pauses} times in 5 minutes, for up to ${(longestMs / 1000).toFixed(1)} s`
         : `The process could not run for at least ${Math.round(100 * pausedShare)}% of a minute`,
     impact: 'Requests to the node are delayed, and other nodes may mark it down.',
-    steps: () => [
+    steps: ({ pausedShare }) => [
       'Check the CPU load, memory and swap of its host, and whether its virtual machine is being paused',
+      'Reserve memory and CPU for the agent',
+      pausedShare === undefined
+        ? msg`If you cannot prevent the pauses, and they get the node marked down, ${TOLERATE_SILENCE}`
+        : '',
     ],
     runbook: {
       examples: [{ pauses: 3, longestMs: 2400 }],
@@ -215,14 +223,11 @@ export const NODE_FINDINGS = {
         'until they fill less than 40%. No pause counts for more than 5 s of that minute. The ' +
         'finding is updated once a minute. The node detects pauses with its own timers, so the ' +
         'network is not the cause. Virtual machines pause during migration and snapshots, and ' +
-        'an application that embeds the agent pauses it by blocking the event loop.',
+        'an application that embeds the agent pauses it by blocking the event loop. A longer ' +
+        'tolerated silence [has a cost](detection.md#tune-the-detector).',
       check:
         "Look for the event `node.stalled` in the node's log, which has the longer pauses. In " +
         '`vmstat 1`, look at the run queue (`r`), steal time (`st`) and swapping (`si`, `so`).',
-      fix: [
-        'Reserve memory and CPU for the agent',
-        'If you cannot prevent the pauses, [raise `phiAcceptablePause` with `config set`](detection.md#tune-the-detector)',
-      ],
     },
   }),
 
@@ -236,6 +241,7 @@ export const NODE_FINDINGS = {
     steps: ({ node }) => [
       msg`Run ${command('explain', node)} for the times`,
       "Read the agent's log and the kernel's log on its host. A lack of memory is a common cause",
+      msg`If it was only paused or cut off, and you cannot prevent that, ${TOLERATE_SILENCE}`,
     ],
     runbook: {
       examples: [{ node: 'n3', failures: 3, suspicions: 0 }],

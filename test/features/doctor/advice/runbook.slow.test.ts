@@ -66,7 +66,6 @@ const FINDINGS_WITHOUT_COMMANDS: readonly FindingCode[] = [
   'disk.low',
   'locks.resting',
   'log.unwritable',
-  'node.stalled',
   'ring.too-large',
   'rows.damaged',
   'rows.lost',
@@ -138,6 +137,8 @@ test('every command that no table lists succeeds on a healthy cluster', async ()
   const [{ api }, second] = await startCluster()
   const substitutions = {
     KEYSPACE: 'shop',
+    MILLISECONDS: '7000',
+    PHI: '12',
     ID: `web:${new URL(parseApiUrl(api)).port}`,
     FILE: join(base, 'n1', 'keyring'),
     'HOST:PORT...': second.address,
