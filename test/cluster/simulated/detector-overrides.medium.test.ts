@@ -10,6 +10,7 @@ import {
   deserializeNode,
   serializeNode,
 } from '../../../src/features/recording/core/node-snapshot.js'
+import type { DetectorSettings } from '../../../src/gossip/detector/detector-settings.js'
 import { Node } from '../../../src/node/node.js'
 import { findEvents, getGossipView, nth } from '../../gossip/simulated/cluster-helpers.js'
 import { startRingWithHosts } from './application-hosts.js'
@@ -134,6 +135,37 @@ test("the agents' default is stored too, and overrides their own values until it
   expect(listThresholds(world, hosts)).toEqual([8, 8, 8])
   configure(world, hosts, { phiThreshold: '' })
   expect(listThresholds(world, hosts)).toEqual([12, 12, 12])
+})
+
+test('nothing of the own values remains in force on a noisy network', () => {
+  const run = (settings: Partial<DetectorSettings>): string => {
+    const { world, hosts } = bootstrapCluster(5, { seed: 1, settings })
+    configure(world, hosts, {
+      phiThreshold: '8',
+      phiAcceptablePause: '500',
+      slowMemberTimeout: '20000',
+    })
+    const delay = { kind: 'lognormal', median: 150, sigma: 1 } as const
+    world.network.links.addOverride({ link: { delay, loss: 0.2 } })
+    world.run(60_000)
+    expect(findEvents(world, 'member.suspect')).not.toEqual([])
+    return JSON.stringify(findEvents(world, 'member.suspect'))
+  }
+  expect(run({ phiThreshold: 16, phiAcceptablePause: 9000, slowMemberTimeout: 0 })).toBe(run({}))
+})
+
+test('a lowered pause makes a missing heartbeat overdue at once', () => {
+  // No probe fails meanwhile, so only the heartbeat can raise the suspicion.
+  const settings = { phiAcceptablePause: 60_000, indirectProbeTimeout: 60_000, isolationTimeout: 0 }
+  const { world, hosts } = bootstrapCluster(1, { seed: 1, settings })
+  world.start(world.add('library', { gossipOnly: true }), [nth(hosts, 0).address])
+  world.run(20_000)
+  injectFault(world, { kind: 'outage', nodes: ['library'] })
+  world.run(10_000)
+  expect(findEvents(world, 'member.suspect')).toEqual([])
+  configure(world, hosts, { phiAcceptablePause: '500' })
+  world.run(100)
+  expect(findEvents(world, 'member.suspect')).toHaveLength(1)
 })
 
 test('the snapshot that starts a recording has the values in force and the own ones', () => {

@@ -32,6 +32,7 @@ import {
   getNodesAt,
   findUnavailableIntervals,
 } from '../../../src/features/dashboard/page/past/history.js'
+import { getRequestRate } from '../../../src/features/dashboard/page/live/view.js'
 import { getDrawnState } from '../../../src/features/dashboard/page/ring/node-styles.js'
 import { abbreviateNames, elideSharedAffixes } from '../../../src/cli/layout/short-names.js'
 import { computeTicks, createTimeline } from '../../../src/features/dashboard/page/past/timeline.js'
@@ -566,4 +567,18 @@ test('the ring draws a standby apart from a node that joins, unless it is down',
   expect(getDrawnState({ ...node, liveness: 'up' })).toBe('joining')
   expect(getDrawnState({ ...node, liveness: 'up', standby: true })).toBe('standby')
   expect(getDrawnState({ ...node, liveness: 'down', standby: true })).toBe('down')
+})
+
+test('a drop says what it deletes, and does not end like a change that is only submitted', () => {
+  const { description, doneMessage } = drafts.dropKeyspaceDraft('shop')
+  expect([description, doneMessage]).not.toContain(undefined)
+})
+
+test.each([
+  ['a replica that has served nothing', { liveness: 'up', load: 4096 }, 0],
+  ['a busy replica', { liveness: 'up', load: 4096, requestRate: 7 }, 7],
+  ['a replica that is down', { liveness: 'down', load: 4096 }, null],
+  ['a node without a store', { liveness: 'up', load: null }, null],
+] as const)('the request rate of %s', (_, fields, rate) => {
+  expect(getRequestRate(fields)).toBe(rate)
 })

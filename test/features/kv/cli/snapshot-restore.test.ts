@@ -120,6 +120,22 @@ test('a restore brings back every cluster setting, in any combination', async ()
   }
 })
 
+test("a restore applies the detector's values only after the rows", async () => {
+  const saved = await startRing({ kv: true })
+  await murmur(saved, ['keyspace', 'create', 'shop', '--replication', '1', '--wait'])
+  await murmur(saved, ['config', 'set', 'phiThreshold', '2', '--wait'])
+  await murmur(saved, ['kv', 'put', 'shop', 'a', '1'])
+  await murmur(saved, ['snapshot', 'save', 'a.snapshot'])
+  const agent = await startRing({ kv: true })
+  let rowOnceTuned: Promise<Response> | undefined
+  agent.subscribe(() => {
+    if (agent.node.view(agent.now()).phiThreshold === 2)
+      rowOnceTuned ??= fetch(`${getUrl(agent)}/v1/kv/shop/a`)
+  })
+  await restore(agent, 'a.snapshot')
+  expect((await rowOnceTuned)?.status).toBe(200)
+})
+
 test('a restore raises the fencing floor only in another ring, also without rows, and names the held locks', async () => {
   const saved = await startRing()
   const other = await startRing()

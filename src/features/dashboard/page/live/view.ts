@@ -38,7 +38,12 @@ export function storesData({ status }: DashboardView): boolean {
 }
 
 /** A replica publishes no rate until it has served a request. Null if the node serves none. */
-export function getRequestRate({ requestRate, liveness, load, store }: ViewNode): number | null {
+export function getRequestRate({
+  requestRate,
+  liveness,
+  load,
+  store,
+}: Pick<ViewNode, 'requestRate' | 'liveness' | 'load' | 'store'>): number | null {
   return requestRate ?? (liveness === 'down' || load === null || store ? null : 0)
 }
 
