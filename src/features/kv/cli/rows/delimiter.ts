@@ -94,10 +94,13 @@ function refuseLayout(name: string, head: string): void {
   )
 }
 
-/** A line such as `HOST=db`, `app/port=80` or `user:1=Zoe`. Padded base64 and URLs do not match. */
-const ASSIGNMENT = /^\s*(?:export )?((?:[\p{L}\p{N}_./-]|:(?!\/\/))+) *=[^=]/u
+/**
+ * A line such as `HOST=db`, `app/port=80` or `user:1=Zoe`. URLs do not match, nor does padded base64
+ * that ends a line or a cell.
+ */
+const ASSIGNMENT = /^\s*(?:export )?((?:[\p{L}\p{N}_./-]|:(?!\/\/))+) *=(?![=,;\t]|\s*$)/u
 /** A comment, a section or an empty value. */
-const NEUTRAL_LINE = /^\s*[#;[]|=$/
+const NEUTRAL_LINE = /^\s*[#;[]|=\s*$/
 const ASSIGNMENTS_PROBLEM =
   'KEY=VALUE lines, or keys that look like them. With a delimiter, comments, `export` and spaces ' +
   'are stored too, so delete them first'

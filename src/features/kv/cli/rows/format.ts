@@ -21,6 +21,8 @@ export interface FileFormat extends Dialect {
   readonly columns: readonly [key: number, value: number | undefined] | undefined
   /** Whether the columns after the second are the empty ones that a spreadsheet adds. */
   readonly isPadded: boolean
+  /** Whether the head has a row as wide as the header whose last cell is empty. */
+  readonly mayEndEmpty: boolean
   /** Whether the head shows that the text was not escaped twice. */
   readonly isEscapedOnce: boolean
 }
@@ -88,6 +90,11 @@ export function resolveFormat(source: ByteSource, head: string, options: FileOpt
     needsDelimiter: isDelimiterChosen && options.header !== false && splitsMost,
     columns: key === undefined ? undefined : [key, value],
     isPadded: key === undefined && isPadded(rows, hasEscapes),
+    mayEndEmpty: rows.some(
+      ({ cells }) =>
+        cells.length === header?.cells.length &&
+        !hasValueBeyond(cells.length - 1, cells, hasEscapes),
+    ),
     isEscapedOnce: hasEscapes && rows.some(({ text, cells }) => countEscapings(text, cells) === 1),
   }
 }

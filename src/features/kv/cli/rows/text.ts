@@ -25,6 +25,7 @@ export async function* decodeSource(
   isHeadOnly = false,
 ): AsyncGenerator<string, void> {
   const decoder = createDecoder(readByteOrderMark(head) ?? flag ?? 'utf-8')
+  const isKorean = decoder.encoding === 'euc-kr'
   const lineEnd = head.includes(0x0d) && !head.includes(0x0a) ? /\r\n?/g : /\r\n/g
   let line = 1
   // A line end waits for the next chunk, which may continue it.
@@ -39,11 +40,12 @@ export async function* decodeSource(
       // The chunk may begin within a character.
       const lenient = new TextDecoder(decoder.encoding).decode(chunk).replace(/^\uFFFD+/, '')
       const before = text + lenient.slice(0, Math.max(0, lenient.indexOf('\uFFFD')))
+      if (isKorean) throw refuse(before, KOREAN_PROBLEM)
       throw refuse(before, `is not valid ${decoder.encoding.toUpperCase()}. ${ADVICE}`)
     }
     if (text.includes('\0'))
       throw refuse(text.slice(0, text.indexOf('\0')), `has a NUL character. ${ADVICE}`)
-    const misread = decoder.encoding === 'euc-kr' ? text.search(MISREAD_KOREAN) : -1
+    const misread = isKorean ? text.search(MISREAD_KOREAN) : -1
     if (misread >= 0) throw refuse(text.slice(0, misread), KOREAN_PROBLEM)
     held = chunk === undefined ? '' : (/\r?\n?$/.exec(text.slice(-2))?.[0] ?? '')
     text = text.slice(0, text.length - held.length).replace(lineEnd, '\n')
@@ -60,12 +62,12 @@ const ADVICE =
   'Save a workbook as "CSV UTF-8", and decompress an archive.'
 
 /**
- * Node.js decodes windows-949 as its subset EUC-KR. It reads the first byte of many other syllables
- * as one of these control characters, and reports no error.
+ * Node.js decodes windows-949 as its subset EUC-KR. It rejects most other syllables, but reads the
+ * first byte of many as one of these control characters.
  */
 const MISREAD_KOREAN = /[\u0080-\u009F]/
 const KOREAN_PROBLEM =
-  'has a syllable that Node.js cannot decode. Save the file as UTF-8, or convert it with ' +
+  'has text that Node.js cannot decode as Korean. Save the file as UTF-8, or convert it with ' +
   '`iconv -f cp949 -t utf-8`.'
 
 function createDecoder(encoding: string): TextDecoder {
