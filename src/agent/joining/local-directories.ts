@@ -14,11 +14,11 @@ import { isLocked } from '../disk/directory-probes.js'
 import { hasLeftMarker, readNodeManifest } from '../disk/node-manifest.js'
 import { PRIVATE_FILE_MODE } from '../disk/private-files.js'
 import { openUserDirectory } from '../disk/user-directory.js'
-import { machineClock } from '../system/clock.js'
 import { hasErrorCode, usesDefaultBind } from './local-discovery.js'
 import { selectPeers, type LocalIdentity, type Registration } from './local-identity.js'
 import { describeStoredRing } from './neighbours.js'
-import { checkNotRefused, createObstacle, type Observer } from './obstacle.js'
+import type { Observer } from './obstacle.js'
+import { PredecessorWait } from './predecessor.js'
 import { MAX_LOCAL_AGENTS, readRunning } from './registrations.js'
 
 /**
@@ -26,9 +26,6 @@ import { MAX_LOCAL_AGENTS, readRunning } from './registrations.js'
  * release it.
  */
 const LOCK_RETRY_DELAY_MS: Millis = 1000
-const PREDECESSOR_POLL_MS: Millis = 250
-/** Over twice the time that the manual asks a process manager to give an instance to stop. */
-const PREDECESSOR_TIMEOUT_MS: Millis = 45_000
 
 /** Keeps the name of a script's data directory within the limit of a file name. */
 const MAX_SCRIPT_NAME_CHARS = 60
@@ -73,8 +70,8 @@ export async function withFreeDataDirectory<T>(
   if (!usesSeries(base)) return start(base, () => Promise.resolve([]))
   const script = program && getScriptName(program.identity)
   const locked = new Set<string>()
-  const deadline = machineClock.now() + PREDECESSOR_TIMEOUT_MS
-  for (let hasWaited = false, polls = 0; ; hasWaited = true) {
+  const predecessor = new PredecessorWait(base, program?.warn)
+  for (let hasWaited = false; ; hasWaited = true) {
     const usual = await readSeries(base, locked)
     const own = await readSeries({ ...base, dataDir: `${base.dataDir}-for-${script}` }, locked)
     const home = program?.isDiscovered ? await openUserDirectory() : undefined
@@ -85,7 +82,7 @@ export async function withFreeDataDirectory<T>(
       running,
     })
     if (chosen.isLocked) {
-      await awaitPredecessor(base, chosen.path, program, { deadline, warns: polls++ === 0 })
+      await predecessor.pauseForDirectory(chosen.path)
       locked.delete(chosen.path)
       continue
     }
@@ -172,27 +169,6 @@ export function chooseDirectory(
       return { series: own, chosen: assertDefined(own[0], 'a directory'), holdsOwnRing }
   }
   return { series, chosen, holdsOwnRing }
-}
-
-/**
- * Waits briefly for the directory of a program that is being reloaded.
- *
- * @throws {OperatorError} new.again, if its holder will not stop for this agent, or has not in time
- */
-async function awaitPredecessor(
-  base: Configuration,
-  path: string,
-  program: Program | undefined,
-  { deadline, warns }: { readonly deadline: Millis; readonly warns: boolean },
-): Promise<void> {
-  const pid = Number(await readFile(join(path, 'agent.pid'), 'utf8').catch(() => ''))
-  const mayStop = program !== undefined && pid !== process.pid && machineClock.now() < deadline
-  const what = `${pid > 0 ? `process ${pid}` : 'another process'} holds ${path}`
-  const advice = msg`Stop that process. To add an instance to its cluster, give this one
-    ${setting('join', 'FILE')} instead of ${setting('new')}. For a separate cluster, set ${setting('dataDir')}.`
-  checkNotRefused(base, [createObstacle(mayStop ? 'predecessor' : 'occupied', what, advice)])
-  if (warns) program?.warn(msg`This agent waits, because ${what}. ${advice}`)
-  await sleep(PREDECESSOR_POLL_MS)
 }
 
 /**

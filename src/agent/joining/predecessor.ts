@@ -1,0 +1,47 @@
+/** Makes a start with `new` wait for the agent that a reload is about to stop. */
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+// oxlint-disable-next-line murmur/scoped -- awaited by startup
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Millis } from '../../base/machine.js'
+import { msg, setting, type MessageText } from '../../base/message.js'
+import type { Configuration } from '../configuration/configuration.js'
+import { machineClock } from '../system/clock.js'
+import { checkNotRefused, createObstacle } from './obstacle.js'
+
+const POLL_MS: Millis = 250
+/** Over twice the time that the manual asks a process manager to give an instance to stop. */
+const TIMEOUT_MS: Millis = 45_000
+
+type Warn = (text: MessageText) => void
+
+export class PredecessorWait {
+  private readonly configuration: Configuration
+  private readonly warn: Warn | undefined
+  private readonly deadline = machineClock.now() + TIMEOUT_MS
+  private hasWarned = false
+
+  /** @param warn undefined for the command, which nothing reloads, so that it does not wait */
+  constructor(configuration: Configuration, warn: Warn | undefined) {
+    this.configuration = configuration
+    this.warn = warn
+  }
+
+  /** @throws {OperatorError} new.again, if its holder will not stop for this agent, or has not in time */
+  async pauseForDirectory(path: string): Promise<void> {
+    const pid = Number(await readFile(join(path, 'agent.pid'), 'utf8').catch(() => ''))
+    const what = `${pid > 0 ? `process ${pid}` : 'another process'} holds ${path}`
+    await this.pause(what, 'dataDir', pid !== process.pid)
+  }
+
+  private async pause(what: string, separatedBy: 'dataDir', isOther: boolean): Promise<void> {
+    const mayStop = this.warn !== undefined && isOther && machineClock.now() < this.deadline
+    const advice = msg`Stop that process. To add an instance to its cluster, give this one
+      ${setting('join', 'FILE')} instead of ${setting('new')}. For a separate cluster, set ${setting(separatedBy)}.`
+    const obstacle = createObstacle(mayStop ? 'predecessor' : 'occupied', what, advice)
+    checkNotRefused(this.configuration, [obstacle])
+    if (!this.hasWarned) this.warn?.(msg`This agent waits, because ${what}. ${advice}`)
+    this.hasWarned = true
+    await sleep(POLL_MS)
+  }
+}
