@@ -159,3 +159,19 @@ test.each([
     expect(late.node?.record === undefined).toBe(survives)
   },
 )
+
+test('a node with `expect` 1 bootstraps no ring while the last member of a frozen one runs', () => {
+  const world = new World({ seed: 1, expect: 1, make: createNode })
+  const [founder, survivor, late] = [world.add('a'), world.add('b'), world.add('late')]
+  world.start(founder, [])
+  waitForRingRecord(world, [founder], hasExactMembers([founder]))
+  world.start(survivor, [founder.address])
+  waitForRingRecord(world, [founder, survivor], hasExactMembers([founder, survivor]))
+  const frozen = survivor.node?.ringView().clusterId
+  const since = world.now + 1
+  world.crash(founder)
+  world.start(late, [survivor.address])
+  world.run(8000)
+  expect(survivor.node?.ringView().clusterId).toBe(frozen)
+  expect(findEvents(world, 'ring.changed', since)).toEqual([])
+})

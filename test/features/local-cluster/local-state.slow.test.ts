@@ -49,7 +49,12 @@ import {
   signalAgent,
   spawnAgent,
 } from '../../../src/features/local-cluster/cli/process.js'
-import { readCommandLine, isRunning, getAgentPaths } from '../../../src/cli/client/local-agents.js'
+import {
+  readCommandLine,
+  isPaused,
+  isRunning,
+  getAgentPaths,
+} from '../../../src/cli/client/local-agents.js'
 import {
   createLocalState,
   readLocalState,
@@ -61,6 +66,7 @@ import { expectsRing, formatDroppedFlags } from '../../../src/features/local-clu
 import {
   seesAllUp,
   waitForClusterStart,
+  waitForConvergence,
   waitForStableCluster,
 } from '../../../src/features/local-cluster/cli/convergence.js'
 import { runCli } from '../../../src/cli/run.js'
@@ -630,6 +636,24 @@ test('startup continues if a replaced node exits, but fails if any other node ex
       expect(messages).toEqual([expect.stringMatching(/^n2 was removed or replaced/)])
     },
   ))
+
+test('the wait for a new agent goes on without another that is paused meanwhile', async () => {
+  const bystander = agent(2, spawnFakeAgent(dir, 'n2'))
+  const stop = new AbortController()
+  let pollsSincePause = 0
+  await withServer(
+    (_, response) => {
+      if (pollsSincePause === 0) signalAgent(bystander, dir, 'SIGSTOP')
+      if (isPaused(bystander) && ++pollsSincePause > 10) stop.abort()
+      sendJson(response, clusterStatus([nodeStatus(1), nodeStatus(2, { liveness: 'down' })]))
+    },
+    async (api) => {
+      const added = [{ ...agent(1, spawnFakeAgent()), api }]
+      const status = await waitForConvergence(dir, added, stop.signal, [{ ...bystander, api }])
+      expect(status).toBeDefined()
+    },
+  )
+})
 
 test('Ctrl-C ends the wait for a ring', async () => {
   const stop = new AbortController()
