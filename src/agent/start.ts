@@ -71,6 +71,7 @@ import { usesSeries, withFreeDataDirectory } from './joining/local-directories.j
 import { LocalPeers, usesDefaultBind, withFreePort } from './joining/local-discovery.js'
 import { identifyApplication, readLocalIdentity } from './joining/local-identity.js'
 import { checkNotRefused, type Observer } from './joining/obstacle.js'
+import { PredecessorWait } from './joining/predecessor.js'
 import { LoadedFeatures } from './loaded-features.js'
 import { createLocalNode } from './local-node.js'
 import { resolveInternalAddress, splitValidAddress } from './net/advertised-address.js'
@@ -104,8 +105,7 @@ export async function startAgent(
 ): Promise<AgentCore> {
   try {
     checkApplicationIsUsed(requested)
-    const warn = (text: MessageText): void =>
-      warnApplication(getBaseLog(options), String(text), renderForOrigins(requested.origins, text))
+    const warn = createProgramWarning(requested, options)
     const isProgram = isEmbedded(requested) && usesSeries(requested)
     const identity = isProgram && (await readLocalIdentity(requested, openEphemeralState()))
     return await withFreeDataDirectory(
@@ -160,6 +160,11 @@ export function checkApplicationIsUsed(requested: Configuration): void {
   )
 }
 
+function createProgramWarning({ origins }: Configuration, options: AgentOptions) {
+  return (text: MessageText): void =>
+    warnApplication(getBaseLog(options), String(text), renderForOrigins(origins, text))
+}
+
 function getBaseLog({ log }: AgentOptions): Log {
   return log === undefined ? silentLog : adaptLogger(log)
 }
@@ -197,6 +202,11 @@ class AgentStartup {
       ? await resolveBootstrapOptions(requested)
       : undefined
     const initial = bootstrap?.configuration ?? requested
+    // The claim outlasts the ports, so that a successor gets those that the ring's members contact.
+    if (initial.new && initial.ephemeral && usesDefaultBind(initial)) {
+      const warn = isEmbedded(initial) ? createProgramWarning(initial, options) : undefined
+      scopes.files.defer(await new PredecessorWait(initial, warn).claimCluster())
+    }
     const features = await LoadedFeatures.load(entries, initial)
     const security = features.enabled.find((feature) => feature.security)?.security
     // Set as soon as the port is open, because agents that start together probe each other's key.

@@ -26,9 +26,9 @@ const RULES = {
   'replace':         ['pass',    'pass',    'refuse',    'pass',   'pass'],
   /** `new` comes from a file or a variable, so it also applies after the loss of a disk. */
   'standing-new':    ['pass',    'pass',    diskRefuses, 'pass',   'pass'],
-  /** Another process holds the data directory, and may be about to stop. */
+  /** Another process holds the data directory, or an ephemeral agent's key, and may be about to stop. */
   'predecessor':     ['pass',    'pass',    'wait',      'pass',   'pass'],
-  /** Another process holds the data directory, and stays. */
+  /** Likewise, but it stays. */
   'occupied':        ['pass',    'pass',    'refuse',    'pass',   'pass'],
   /** A member that is up has a ring. */
   'known-ring':      ['wait',    'wait',    'wait',      'refuse', 'refuse'],

@@ -5,7 +5,7 @@
  */
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
-import { connect, createServer } from 'node:net'
+import { connect, createServer, type Server } from 'node:net'
 import { errorCodes } from '../../base/error-details.js'
 import type { Address } from '../../base/machine.js'
 
@@ -14,13 +14,23 @@ const SOCKET_NAME_BYTES = 108
 
 /** Does nothing where that is impossible, as in some sandboxes. Returns what removes the marks. */
 export async function setMarks(names: readonly string[], address: Address): Promise<() => void> {
-  const servers = (process.platform === 'linux' ? names : []).map((name) =>
-    createServer((socket) => socket.destroy())
-      .on('error', () => undefined)
-      .listen({ path: getPath(name, address), exclusive: true }),
-  )
+  const servers = (process.platform === 'linux' ? names : []).map((name) => listen(name, address))
   await Promise.allSettled(servers.map((server) => once(server, 'listening')))
   return () => servers.forEach((server) => server.close())
+}
+
+/** Like `setMarks`, for a mark of the whole machine. Returns undefined if another agent has it. */
+export async function claimMark(name: string): Promise<(() => void) | undefined> {
+  if (process.platform !== 'linux') return () => undefined
+  const server = listen(name, '')
+  const failure: unknown = await once(server, 'listening').catch((error: unknown) => error)
+  return errorCodes(failure).includes('EADDRINUSE') ? undefined : () => void server.close()
+}
+
+function listen(name: string, address: Address): Server {
+  return createServer((socket) => socket.destroy())
+    .on('error', () => undefined)
+    .listen({ path: getPath(name, address), exclusive: true })
 }
 
 /** Returns undefined if this platform cannot tell. */

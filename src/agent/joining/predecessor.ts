@@ -1,12 +1,14 @@
 /** Makes a start with `new` wait for the agent that a reload is about to stop. */
 import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 // oxlint-disable-next-line murmur/scoped -- awaited by startup
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Millis } from '../../base/machine.js'
 import { msg, setting, type MessageText } from '../../base/message.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { machineClock } from '../system/clock.js'
+import { claimMark } from './cluster-mark.js'
+import { identifyApplication } from './local-identity.js'
 import { checkNotRefused, createObstacle } from './obstacle.js'
 
 const POLL_MS: Millis = 250
@@ -34,10 +36,34 @@ export class PredecessorWait {
     await this.pause(what, 'dataDir', pid !== process.pid)
   }
 
-  private async pause(what: string, separatedBy: 'dataDir', isOther: boolean): Promise<void> {
+  /**
+   * An ephemeral agent locks no directory, so it claims its cluster's name and keyring instead.
+   *
+   * @returns what releases the claim
+   * @throws {OperatorError} new.again, if the claim's holder is not to stop, or has not in time
+   */
+  async claimCluster(): Promise<() => void> {
+    const { cluster, keyring } = this.configuration
+    const name = `new ${await identifyApplication(cluster)} ${resolve(keyring)}`
+    for (;;) {
+      const release = await claimMark(name)
+      if (release !== undefined) return release
+      await this.pause(
+        `another agent has started this cluster with the key in ${keyring}`,
+        'cluster',
+      )
+    }
+  }
+
+  private async pause(
+    what: string,
+    separatedBy: 'dataDir' | 'cluster',
+    isOther = true,
+  ): Promise<void> {
     const mayStop = this.warn !== undefined && isOther && machineClock.now() < this.deadline
     const advice = msg`Stop that process. To add an instance to its cluster, give this one
-      ${setting('join', 'FILE')} instead of ${setting('new')}. For a separate cluster, set ${setting(separatedBy)}.`
+      ${setting('join', 'FILE')} instead of ${setting('new')}. For a separate cluster, give it its
+      own ${setting(separatedBy)}.`
     const obstacle = createObstacle(mayStop ? 'predecessor' : 'occupied', what, advice)
     checkNotRefused(this.configuration, [obstacle])
     if (!this.hasWarned) this.warn?.(msg`This agent waits, because ${what}. ${advice}`)

@@ -78,7 +78,7 @@ function drawPrograms(random: Random, isOrdinary: boolean): Program[] {
   ]
   const ordinary: Program[][] = [
     [web],
-    [{ ...web, ephemeral: false, expect: 0, isNew: true }],
+    [{ ...web, expect: 0, isNew: true }],
     [web, worker].map((each) => Object.assign({ application: 'shop' }, each)),
     services,
   ]

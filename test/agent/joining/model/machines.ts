@@ -158,6 +158,7 @@ export class Machines {
     else if (phase === 'new') this.lockDirectory(target)
     else if (phase === 'locked') this.register(target)
     else if (phase === 'running' && target.ring === undefined) this.seekRing(target)
+    this.check(this)
     // A process manager does not wait for ever.
     const isOverdue = phase === 'running' || target.phase === 'new'
     if (
@@ -167,14 +168,18 @@ export class Machines {
       replaces.phase !== 'stopping'
     )
       this.stop(replaces, 'stopping')
-    this.check(this)
   }
 
   private lockDirectory(target: Process): void {
     const { program, self } = target
     target.key = program.seeds ? 'service' : `${target.account} ${this.homeGeneration}`
-    if (program.ephemeral) return void (target.phase = 'locked')
     const isNew = program.isNew === true
+    if (program.ephemeral) {
+      const isClaimed = this.alive.some((each) => each.program === program && each.phase !== 'new')
+      if (!isNew || this.judge(target, isClaimed ? ['predecessor'] : []) === 'bootstrap')
+        target.phase = 'locked'
+      return
+    }
     const { chosen, holdsOwnRing } = chooseDirectory(
       isNew && this.defect !== 'predecessor',
       program.seeds ? undefined : { identity: self, isDiscovered: !isNew },

@@ -71,6 +71,23 @@ testIfIsolated.each([
     expected: [2, true, '7946', ['murmur-data']],
   },
   {
+    name: 'an ephemeral reload with `new` has no ring until it gets the port of its predecessor',
+    steps: `
+      const settings = { new: true, ephemeral: true }
+      const first = start(settings)
+      await first.get('ring')
+      const second = start(settings)
+      await Promise.race([second.get('warned'), second.get('start')])
+      const before = second.seen.start ?? 'waits'
+      const command = [process.env.MURMUR, 'agent', '--new', '--ephemeral', '--cluster', 'shop']
+      const { status } = spawnSync(process.execPath, command, { cwd: 'web', timeout: 30000 })
+      const other = start({ ...settings, cluster: 'blog' })
+      await other.get('ring')
+      await Promise.all([other.stop(), first.stop()])
+      return [before, status, typeof (await second.get('ring')), second.seen.port]`,
+    expected: ['waits', 2, 'string', '7946'],
+  },
+  {
     name: 'an instance with a disk is refused under another home, and after its home was deleted',
     steps: `
       await start({ expect: 1 }).get('ring')
