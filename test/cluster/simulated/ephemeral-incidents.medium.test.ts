@@ -162,7 +162,9 @@ test.each([
 
 test('a node with `expect` 1 bootstraps no ring while the last member of a frozen one runs', () => {
   const world = new World({ seed: 1, expect: 1, make: createNode })
-  const [founder, survivor, late] = [world.add('a'), world.add('b'), world.add('late')]
+  const founder = world.add('a')
+  const survivor = world.add('b')
+  const late = world.add('late')
   world.start(founder, [])
   waitForRingRecord(world, [founder], hasExactMembers([founder]))
   world.start(survivor, [founder.address])
