@@ -137,3 +137,12 @@ test('without a suspend or a step of the wall clock, the uptime is read once per
   for (; host.monotonic <= 60_000; host.monotonic++) count()
   expect(host.uptimeReads - readsAtStart).toBe(60)
 })
+
+test('a suspend counts on the return to a source that was read only at the start', () => {
+  let reading = { lead: 0, resolution: 10, source: 'first' }
+  const counter = new SuspendCounter(() => reading)
+  reading = { lead: MONTH_MS, resolution: 1000, source: 'second' }
+  expect(counter.count(0, 0)).toBe(0)
+  reading = { lead: 5000, resolution: 10, source: 'first' }
+  expect(counter.count(0, 5000)).toBe(5000)
+})
