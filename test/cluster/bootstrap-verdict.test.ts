@@ -67,3 +67,13 @@ test('a second fact never lifts a wait, a refusal or a withdrawn offer, in which
 test.each(REQUESTS)('without facts, %j bootstraps', (request) => {
   expect(judgeBootstrap(request, [])).toEqual({ action: 'bootstrap', keepsOffer: true })
 })
+
+test.each([
+  { kind: 'peer-ring', intent: 'together', keepsOffer: true },
+  { kind: 'peer-ring', intent: 'alone', keepsOffer: false },
+  { kind: 'former-member', intent: 'together', keepsOffer: false },
+  { kind: 'stored-ring', intent: 'together', keepsOffer: false },
+] as const)('after $kind, others may count on a node that asks $intent: $keepsOffer', (row) => {
+  const { kind, intent, keepsOffer } = row
+  expect(judgeBootstrap({ intent }, [{ kind }])).toMatchObject({ action: 'wait', keepsOffer })
+})

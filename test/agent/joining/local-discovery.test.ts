@@ -252,3 +252,35 @@ test.each([
     }
   },
 )
+
+test.each([
+  { change: 'nothing', verdict: 'stored-rival' },
+  { change: 'its own dataDir', fields: { dataParent: undefined }, verdict: 'bootstrap' },
+  { change: 'no disk', fields: { ephemeral: true }, verdict: 'bootstrap' },
+  { change: 'another ring in that directory', ringId: 'b', verdict: 'bootstrap' },
+  { change: 'a decommission of that node', hasLeft: true, verdict: 'bootstrap' },
+])(
+  "beside another script's stored ring, the verdict with $change is $verdict",
+  async ({ fields, ringId = 'a', hasLeft = false, verdict }) => {
+    const place = { ephemeral: false, directory: '/1', dataParent: '/1' }
+    const dataDir = join(folder, 'data')
+    const web = await register('/web', { ...place, scriptId: 'web', dataDir })
+    await Promise.all([web.registerRing('web', 'a'), web.unregister()])
+    await (await openDataDirectory(dataDir, 'shop')).database.close()
+    const node = { cluster: 'shop', hostId: 'web', generation: 1, keepsRows: false }
+    await writeNodeManifest(dataDir, { ...node, hasRing: true, ringId })
+    if (hasLeft) writeFileSync(join(dataDir, 'left'), '')
+    const own = { scriptId: 'worker', dataDir: join(folder, 'own') }
+    expect((await register('/worker', { ...place, ...own, ...fields })).verdict).toBe(verdict)
+  },
+)
+
+test('an instance that has voted for a first record goes ahead of an older one', async () => {
+  const older = await register('/web')
+  const identity = { cluster: 'shop', program: '/web', script: '/web', isNew: true, expect: 1 }
+  const address = `127.0.0.1:${await listen()}`
+  const options = { home: folder, address, defaultAddress: '127.0.0.1:1', isEmbedded: true }
+  const voter = await LocalPeers.discover(identity, { ...options, hasVoted: true })
+  agents.push(voter)
+  expect([await voter.observe(), await older.judge()]).toEqual([[], 'earlier-peer'])
+})

@@ -156,3 +156,7 @@ test.each([
     expect(shop.some((name) => other.includes(name))).toBe(isShared)
   },
 )
+
+test("two tests share no mark, although both run their runner's file", () => {
+  expect(listMarkNames(createAgent('/app/node_modules/jest/bin/jest.js'))).toEqual([])
+})
