@@ -112,6 +112,8 @@ interface StreamOptions {
   readonly createSourceLimiter?: (time: VirtualTime) => AdaptiveRateLimiter
   /** Whether the receiver has all rows already, and only compares them. */
   readonly refills?: boolean
+  /** The receiver's limit before it is set to 1 MiB/s. */
+  readonly firstRate?: number
 }
 
 /** Streams 8 MB, by default in four ranges, to a node with a limit of 1 MiB/s. */
@@ -120,6 +122,7 @@ async function runThrottledStream({
   boundaryQuarters = [-2, -1, 0, 1, -2],
   createSourceLimiter = (time) => new AdaptiveRateLimiter(MIB, time.clock(10), () => 2),
   refills = false,
+  firstRate = MIB,
 }: StreamOptions = {}) {
   const time = new VirtualTime()
   const sourceStorage = new MemoryStorage()
@@ -152,10 +155,11 @@ async function runThrottledStream({
     rpc,
     journal: await StreamingJournal.open(new MemoryWal()),
     cluster: createClusterView('d'),
-    settings: { rate: MIB, linkRate: 0, parallel: 4 },
+    settings: { rate: firstRate, linkRate: 0, parallel: 4 },
     time: time.clock(),
     onMoveStreamed: (move) => completedMoves.push(move),
   })
+  streamer.setRate(MIB)
   const boundaries = boundaryQuarters.map((quarters) => token(BigInt(quarters * 2 ** 62)))
   const tasks = boundaries.slice(1).map((right, i) => ({
     keyspace: 'shop',
@@ -198,6 +202,15 @@ test.each([
   })
   expect(mibPerSecond / expected).toBeGreaterThan(0.9)
   expect(mibPerSecond / expected).toBeLessThan(1.05)
+})
+
+test('a new limit also applies to a receiver that only compares', async () => {
+  const { mibPerSecond } = await runThrottledStream({
+    createSourceLimiter: (time) => new AdaptiveRateLimiter(0, time.clock()),
+    refills: true,
+    firstRate: 100 * MIB,
+  })
+  expect(mibPerSecond / 4).toBeLessThan(1.05)
 })
 
 test('streaming from a throttled source does not time out', async () => {

@@ -71,3 +71,10 @@ test('encrypted values are not searched for repeats, and ordinary ones only brie
   expect(await choose(VALUES.encrypted)).toEqual({ strategy: constants.Z_HUFFMAN_ONLY })
   expect((await choose(VALUES.orders)).level).toBeLessThan(6)
 })
+
+test('a block is compressed with the chosen options', async () => {
+  const lines = createLines(VALUES.orders, BLOCK_BYTES, Random.from(1))
+  const chosen = gzipSync(lines, await chooseCompression(lines))
+  const end = (bytes: Buffer): Buffer => bytes.subarray(-100)
+  expect(end(await encodeBlock(lines, false))).toEqual(end(chosen))
+})

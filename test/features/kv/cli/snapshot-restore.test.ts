@@ -208,6 +208,26 @@ test('a snapshot has the highest fencing token, so that a restore of a restored 
   expect((await second.lock('nightly')).token).toBeGreaterThan(token)
 })
 
+test('a restore exceeds the tokens of a fast ring, even if its own clocks are an hour slow', async () => {
+  const agent = await startRing()
+  const now = Date.now()
+  const header = { at: new Date(now).toISOString(), fencingToken: toClockBallot(now + MONTH_MS) }
+  await restore(agent, createOlderFile([], header))
+  expect((await agent.lock('nightly')).token).toBeGreaterThan(
+    toClockBallot(now + MONTH_MS + 3_600_000),
+  )
+})
+
+test('a snapshot has the fencing floor of a ring that has granted no lock since', async () => {
+  const agent = await startRing()
+  const above = toClockBallot(Date.now() + MONTH_MS)
+  await callAgent(getUrl(agent), 'POST /v1/fencing-floor', { above })
+  await murmur(agent, ['snapshot', 'save', 'a.snapshot'])
+  const text = gunzipSync(readFileSync(join(folder, 'a.snapshot'))).toString()
+  const header = JSON.parse(text.slice(0, text.indexOf('\n'))) as { fencingToken: number }
+  expect(header.fencingToken).toBeGreaterThanOrEqual(above)
+})
+
 test('a header cannot use up the fencing tokens', async () => {
   const agent = await startRing()
   const file = createOlderFile([], { fencingToken: 2 ** 52 })

@@ -25,3 +25,17 @@ test('a request counts on its coordinator and on its replicas, and nowhere else'
   const hasLoad = (name: string) => cluster.getNode(name).services.keyValue.requestsPerMs > 0
   expect(cluster.names.filter(hasLoad).sort()).toEqual([via, ...replicas].sort())
 })
+
+test('each row of a batch counts on its replica', async () => {
+  const cluster = await startWithRowServices({ dc1: 1, dc2: 1 }, { dc1: 1 })
+  const measure = async (rows: number): Promise<number> => {
+    await cluster.advance(1000)
+    const write = { value: 'v', level: 'ONE', via: 'n2', isBulk: true } as const
+    const writes = Array.from({ length: rows }, (_, i) =>
+      cluster.clients.start({ ...write, key: `k${i}` }),
+    )
+    for (const each of writes) await cluster.run(each)
+    return cluster.getNode('n1').services.keyValue.requestsPerMs
+  }
+  expect((await measure(20)) / (await measure(1))).toBeGreaterThan(10)
+})

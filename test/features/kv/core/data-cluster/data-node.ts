@@ -48,6 +48,8 @@ export class DataNode {
   kv: KeyValue
   /** Whether it has reported the end of its streaming. */
   hasStreamed = false
+  /** How late its timers fire, as on a busy host. */
+  timerLagMs: Millis = 0
   /** The findings that it has reported about itself, in order. */
   readonly findings: Finding[] = []
   private readonly cluster: DataCluster
@@ -65,7 +67,7 @@ export class DataNode {
     // A process ends by losing its timers and responses, because all that it does waits for those.
     const isRunning = (): boolean => cluster.getNode(name) === this
     const after: ServiceClock['after'] = (delay, action) =>
-      time.after(delay, () => isRunning() && action())
+      time.after(delay + this.timerLagMs, () => isRunning() && action())
     const sleep: ServiceClock['sleep'] = (delay, stop) =>
       new Promise<void>((resolve) => {
         after(delay, resolve)
