@@ -658,6 +658,12 @@ test.each(['prefetch', 'prefetch;prerender'])(
   },
 )
 
+test('a browser may not store the rejection of a prefetch', async () => {
+  const headers = { 'sec-purpose': 'prefetch' }
+  const response = await fetch(`http://${api.address}/v1/status`, { headers })
+  expect([response.status, response.headers.get('cache-control')]).toEqual([403, 'no-store'])
+})
+
 test('requests with a foreign Origin or Host header are rejected', async () => {
   const foreignOrigin = { origin: 'http://evil.example' }
   expect(await fetchStatusCode('POST', '/v1/leave', foreignOrigin)).toBe(403)
