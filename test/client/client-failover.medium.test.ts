@@ -483,3 +483,19 @@ test('a trailing newline is stripped from the API token', async () => {
   await new Client({ agents: '127.0.0.1:1', token: 'word\n', fetch: fetchMock }).alive()
   expect(fetchMock.mock.calls[0]?.[1]?.headers).toEqual({ authorization: 'Bearer word' })
 })
+
+test('a request for services passes over an agent that has not synchronized', async () => {
+  const error = { code: 'agent.unsynchronized', message: '', next: '' }
+  let requests = 0
+  const fetch = (url: string | URL | Request): Promise<Response> => {
+    const { port, pathname } = new URL(url instanceof Request ? url.url : url)
+    if (pathname !== '/v1/services')
+      return Promise.resolve(jsonResponse(200, createGossipResponse(2, Number(port) - 1)))
+    const isFirst = ++requests === 1
+    return Promise.resolve(
+      jsonResponse(isFirst ? 503 : 200, isFirst ? { error } : { services: [] }),
+    )
+  }
+  await new Client({ agents: ['127.0.0.1:1', '127.0.0.1:2'], fetch }).services()
+  expect(requests).toBe(2)
+})

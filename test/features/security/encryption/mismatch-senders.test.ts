@@ -22,3 +22,13 @@ test("an address that is also a member's counts as the member's", () => {
     'member',
   )
 })
+
+test("a seed's address counts as a member's, and so does that of an agent outside the ring", () => {
+  const standby = createMember('n8')
+  const identify = (view: Parameters<MismatchSenders['identify']>[1]) =>
+    new MismatchSenders().identify(standby.address, view, fourNodeRing.record, 0)
+  const seeds = [{ address: standby.address, state: 'trying', tries: 1 } as const]
+  expect(identify(createGossipView(self))).toBeUndefined()
+  expect(identify(createGossipView(self, standby))).toBe('member')
+  expect(identify({ members: [self], seeds })).toBe('member')
+})

@@ -1,0 +1,21 @@
+/** A command in the message of an agent's error reaches the user as a value, and not as a sentence. */
+import { expect, test } from '@jest/globals'
+import { createErrorBody } from '../../src/agent/api/error-response.js'
+import { command, msg } from '../../src/base/message.js'
+import { runCli } from '../../src/cli/run.js'
+import { FakeContext, sendJson, withServer } from './fake-context.js'
+
+test("a command in an error gets the user's --api, and a text that looks like one does not", async () => {
+  const body = createErrorBody('ring.none', msg`See ${command('moves')} on \`murmur ring\`.`, '')
+  const context = new FakeContext()
+  await withServer(
+    (_, response) => sendJson(response, body, 409),
+    async (api) => {
+      await runCli(['keyspace', 'list', '--api', api], context)
+      expect(context.err.text.match(/`[^`]*`/g)).toEqual([
+        `\`murmur moves --api ${api}\``,
+        '`murmur ring`',
+      ])
+    },
+  )
+})
