@@ -11,6 +11,7 @@ interface Container {
 interface PodSpec {
   readonly initContainers: readonly Container[]
   readonly containers: readonly Container[]
+  readonly volumes: readonly Readonly<Record<string, { readonly defaultMode?: number }>>[]
   readonly affinity: { readonly podAffinity?: object; readonly podAntiAffinity: object }
 }
 
@@ -20,7 +21,7 @@ function renderPod(...flags: readonly string[]): PodSpec {
   const text = execFileSync('helm', [...args, '--set', 'secret=keys,tls=false', ...flags], {
     encoding: 'utf8',
   })
-  const [first] = parseAllDocuments(text)
+  const [first] = parseAllDocuments(text, { version: '1.1' })
   const statefulSet = first?.toJS() as { spec: { template: { spec: PodSpec } } }
   return statefulSet.spec.template.spec
 }
@@ -57,6 +58,15 @@ testWithHelm.each<[string, string | number | undefined]>([
   const requests = [...initContainers, ...containers].map((it) => it.resources.requests?.memory)
   expect(requests).toEqual([expected, expected])
 })
+
+testWithHelm(
+  'the settings, which may hold a join token, are as private as the secrets (needs helm)',
+  () => {
+    const { volumes } = renderPod('--set', 'tls=orders-tls')
+    const modes = volumes.map((volume) => (volume['configMap'] ?? volume['secret'])?.defaultMode)
+    expect(modes).toEqual([0o400, 0o400, 0o400])
+  },
+)
 
 testWithHelm('the chart needs tls, or its explicit absence (needs helm)', () => {
   const render = (values: string) =>
