@@ -61,14 +61,20 @@ async function scanWhileWaiting(): Promise<void> {
 async function scan(table: 'tcp' | 'tcp6', lookups: readonly Lookup[]): Promise<Lookup[]> {
   if (lookups.length === 0) return []
   const ports = new Set(lookups.map(({ socket }) => socket.remotePort))
-  const rows = await readSocketOwners(table, (port) => ports.has(port)).catch(() => [])
-  const users = new Map(rows.filter(isOpen).map((row) => [describeRow(row), row.uid]))
-  return lookups.filter(({ socket, resolve }) => {
-    const user = users.get(describePeer(socket))
-    // After a reset, the row may be that of another user's new connection from the same port.
-    if (user !== undefined) resolve(isConnected(socket) && isMapped(user) ? user : undefined)
-    return user === undefined
-  })
+  const missing = Map.groupBy(lookups, ({ socket }) => describePeer(socket))
+  try {
+    for await (const row of readSocketOwners(table, (port) => ports.has(port))) {
+      if (!isOpen(row)) continue
+      // After a reset, the row may be that of another user's new connection from the same port.
+      for (const { socket, resolve } of missing.get(describeRow(row)) ?? [])
+        resolve(isConnected(socket) && isMapped(row.uid) ? row.uid : undefined)
+      missing.delete(describeRow(row))
+      if (missing.size === 0) break
+    }
+  } catch {
+    // The system has no such table.
+  }
+  return [...missing.values()].flat()
 }
 
 /** A socket that its process has closed shows the user 0. */

@@ -51,12 +51,21 @@ type TcpTable = 'tcp' | 'tcp6'
  * Finds no rows under gVisor.
  * @throws if the system has no such table
  */
-export function readSocketTable(table: TcpTable, isWanted: PortFilter): Promise<SocketRow[]> {
-  return readTable(table, (text) => parseSocketRows(text, isWanted))
+export async function readSocketTable(table: TcpTable, isWanted: PortFilter): Promise<SocketRow[]> {
+  const rows: SocketRow[] = []
+  for await (const row of readTable(table, (text) => parseSocketRows(text, isWanted)))
+    rows.push(row)
+  return rows
 }
 
-/** @throws if the system has no such table */
-export function readSocketOwners(table: TcpTable, isWanted: PortFilter): Promise<SocketOwner[]> {
+/**
+ * Stop at the last row that you need: the read that finds the end makes Linux walk the table again.
+ * @throws if the system has no such table
+ */
+export function readSocketOwners(
+  table: TcpTable,
+  isWanted: PortFilter,
+): AsyncIterable<SocketOwner> {
   return readTable(table, (text) => parseSocketOwners(text, isWanted))
 }
 
@@ -80,19 +89,20 @@ export function hasSocketOwners(): boolean {
  * Reads a table in a few turns of the event loop. `readFile` would wait for a turn after each page,
  * which takes seconds in a busy process.
  */
-async function readTable<Row>(table: TcpTable, parse: (text: string) => Row[]): Promise<Row[]> {
+async function* readTable<Row>(
+  table: TcpTable,
+  parse: (text: string) => Row[],
+): AsyncIterable<Row> {
   const fd = openSync(`${PROC_NET_DIR}/${table}`, 'r')
   try {
-    const rows: Row[] = []
     let rest = ''
     for (let reads = 1, size; (size = readSync(fd, READ_BUFFER)) > 0; reads++) {
       const text = rest + READ_BUFFER.toString('latin1', 0, size)
       const end = text.lastIndexOf('\n') + 1
-      rows.push(...parse(text.slice(0, end)))
+      yield* parse(text.slice(0, end))
       rest = text.slice(end)
       if (reads % READS_PER_TURN === 0) await yieldToEventLoop()
     }
-    return rows
   } finally {
     closeSync(fd)
   }

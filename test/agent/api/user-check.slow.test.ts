@@ -1,10 +1,12 @@
 /** The roles of the host's users on an agent without a tokens file. Only Linux can tell them apart. */
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
+import fs from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
-import { expect, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
 import { isOwner } from '../../../src/agent/api/user-check.js'
 import { splitValidAddress } from '../../../src/agent/net/advertised-address.js'
 import { findPeerUser } from '../../../src/agent/net/peer-user.js'
@@ -109,6 +111,21 @@ testOnLinux.each(['127.0.0.1', '::ffff:127.0.0.1'])(
       expect(await Promise.all([isOwner(accepted), isOwner(accepted)])).toEqual([true, true])
       expect(isOwner(accepted)).toBe(true)
     }),
+)
+
+testOnLinux('a lookup reads the socket table only as far as its row', () =>
+  withConnection('127.0.0.1', async (_, accepted) => {
+    const reads = jest.spyOn(fs, 'readSync')
+    syncBuiltinESMExports()
+    try {
+      expect(await findPeerUser(accepted)).toBe(process.geteuid?.())
+      // Linux walks the whole table once more for the read that returns nothing.
+      expect(reads.mock.results.at(-1)?.value).toBeGreaterThan(0)
+    } finally {
+      reads.mockRestore()
+      syncBuiltinESMExports()
+    }
+  }),
 )
 
 testOnLinux('a connection that its client has closed or reset has no user', async () => {
