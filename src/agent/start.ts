@@ -262,8 +262,8 @@ class AgentStartup {
     checkStorageSettings(configuration, opened.manifest, membership, options.storage !== undefined)
     if (api !== undefined && !configuration.ephemeral)
       await access?.publishLocalToken(configuration.dataDir, api.address)
-    if (api?.hasChosenPort === true && !configuration.ephemeral)
-      await writeApiFile(configuration.dataDir, api.address, configuration.cluster)
+    if (api?.hasChosenPort === true)
+      await writeApiFile(configuration, api.address, scopes.listeners)
 
     const agent = new RunningAgent({
       ...self,

@@ -2,7 +2,15 @@
 import { afterEach, beforeAll, beforeEach, expect, test } from '@jest/globals'
 import { execFile, spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { ensureBuilt } from '../harness/built.js'
@@ -22,7 +30,7 @@ beforeAll(ensureBuilt)
 beforeEach(async () => {
   if (!canIsolate) return
   folder = mkdtempSync(join(tmpdir(), 'murmur-moved-'))
-  for (const name of ['first', 'trial']) mkdirSync(join(folder, name))
+  for (const name of ['first', 'trial', 'other']) mkdirSync(join(folder, name))
   const holder = spawn('unshare', ['--net', 'sh', '-c', 'ip link set lo up; echo; exec cat'])
   processes = [holder]
   await once(holder.stdout, 'data')
@@ -89,3 +97,27 @@ testInNamespace.each([
   await startAgent('trial', 'trial', NEXT)
   expect(await reach('trial')).toMatchObject(seen)
 })
+
+testInNamespace.each([
+  [['--ephemeral']],
+  [['--data-dir', 'data']],
+  [['--data-dir', 'murmur-data-2']],
+])(
+  'commands also refuse beside an agent with %j, unless another of that directory has the default port',
+  async (flags) => {
+    const first = await startAgent('first', 'orders', DEFAULT)
+    const trial = await startAgent('trial', 'trial', NEXT, ...flags)
+    expect(await reach('trial')).toMatchObject(REFUSAL)
+    // A link to the home, so that only the working directory differs.
+    symlinkSync('../trial/.murmur', join(folder, 'other/.murmur'))
+    expect(await reach('other')).toMatchObject({ cluster: 'orders' })
+
+    await stop(trial, 'SIGKILL')
+    expect(await reach('trial')).toMatchObject({ cluster: 'orders' })
+
+    await stop(first, 'SIGKILL')
+    await startAgent('trial', 'trial', DEFAULT, '--ephemeral')
+    await startAgent('trial', 'trial', NEXT, ...flags)
+    expect(await reach('trial')).toMatchObject({ cluster: 'trial' })
+  },
+)

@@ -1,16 +1,28 @@
 /**
- * The file in which an agent that chooses its own API port records that port. Commands that are run
- * beside the data directory read it, because the default port may be another cluster's.
+ * The file in which an agent that chooses its own API port records that port. Commands in its working
+ * directory read it, because the default port may be another cluster's.
+ *
+ * It is in the data directory if that is one of `./murmur-data*`, where root finds it too, and
+ * otherwise in the user's directory.
  */
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { readdirSync, readFileSync, realpathSync } from 'node:fs'
+import { mkdir, rm } from 'node:fs/promises'
+import { basename, dirname, join, resolve } from 'node:path'
 import * as v from 'valibot'
+import { splitAddress } from '../../base/address.js'
 import { tryParseJson } from '../../base/json.js'
 import type { Address } from '../../base/machine.js'
+import type { Configuration } from '../configuration/configuration.js'
 import { readProcStat } from '../system/proc-stat.js'
+import type { Scope } from '../system/scope.js'
 import { replaceFile } from './atomic-file.js'
+import { PRIVATE_DIRECTORY_MODE } from './private-files.js'
+import { listUserDirectories, openUserDirectory } from './user-directory.js'
 
 export const API_FILE = 'api.json'
+export const DEFAULT_DATA_DIR = 'murmur-data'
+/** Has one file for each port. */
+const USER_FOLDER = 'apis'
 
 /** The index of `starttime` in the result of `readProcStat`. */
 const START_TIME_FIELD = 19
@@ -18,31 +30,82 @@ const START_TIME_FIELD = 19
 const ApiFileSchema = v.object({
   address: v.string(),
   cluster: v.string(),
+  /** The agent's working directory. */
+  directory: v.string(),
   pid: v.pipe(v.number(), v.integer(), v.minValue(1)),
   /** A killed agent leaves the file behind, and PIDs are reused. Only Linux tells this time. */
   startTime: v.optional(v.string()),
 })
 
-type RunningApi = Pick<v.InferOutput<typeof ApiFileSchema>, 'address' | 'cluster'>
-
-/** The data directory deletes the file when it is closed. */
-export function writeApiFile(dataDir: string, address: Address, cluster: string): Promise<void> {
-  const { pid } = process
-  const content = { address, cluster, pid, startTime: readProcStat(pid)[START_TIME_FIELD] }
-  return replaceFile(join(dataDir, API_FILE), `${JSON.stringify(content)}\n`)
+interface RunningApi extends v.InferOutput<typeof ApiFileSchema> {
+  /** The name of the agent's data directory, if the file is there. */
+  readonly dataDir?: string
 }
 
-/** Returns undefined unless this user can read the file, and the agent that wrote it still runs. */
-export function readRunningApi(dataDir: string): RunningApi | undefined {
+/** A data directory deletes its file when it is closed, and `scope` deletes any other. */
+export async function writeApiFile(
+  { dataDir, ephemeral, cluster }: Configuration,
+  address: Address,
+  scope: Scope,
+): Promise<void> {
+  const { pid } = process
+  const directory = process.cwd()
+  const startTime = readProcStat(pid)[START_TIME_FIELD]
+  const content = `${JSON.stringify({ address, cluster, directory, pid, startTime })}\n`
+  if (!ephemeral && dirname(resolve(dataDir)) === directory && isUsualName(basename(dataDir)))
+    return replaceFile(join(dataDir, API_FILE), content)
+  const home = await openUserDirectory()
+  if (home === undefined) return
+  const path = join(home, USER_FOLDER, `${splitAddress(address)?.port}.json`)
+  scope.defer(() => rm(path, { force: true }).catch(() => undefined))
+  // An agent needs no usable home.
+  await mkdir(dirname(path), { recursive: true, mode: PRIVATE_DIRECTORY_MODE })
+    .then(() => replaceFile(path, content))
+    .catch(() => undefined)
+}
+
+/** Returns the running agents of a working directory, as far as this user can read their files. */
+export function listRunningApis(directory: string): RunningApi[] {
+  const inDataDirs = listNames(directory)
+    .filter(isUsualName)
+    .flatMap((dataDir) =>
+      readIfRunning(join(directory, dataDir, API_FILE)).map((api) => ({ ...api, dataDir })),
+    )
+  const inHome = listUserDirectories()
+    .map((home) => join(home, USER_FOLDER))
+    .flatMap((folder) => listNames(folder).flatMap((name) => readIfRunning(join(folder, name))))
+  return [...inDataDirs, ...inHome.filter((api) => isSamePath(api.directory, directory))]
+}
+
+function isUsualName(name: string): boolean {
+  return name.startsWith(DEFAULT_DATA_DIR)
+}
+
+function isSamePath(real: string, path: string): boolean {
   try {
-    const text = readFileSync(join(dataDir, API_FILE), 'utf8')
-    const { pid, startTime, ...api } = v.parse(ApiFileSchema, tryParseJson(text))
-    const isRunning =
-      startTime === undefined
-        ? process.kill(pid, 0)
-        : readProcStat(pid)[START_TIME_FIELD] === startTime
-    return isRunning ? api : undefined
+    return real === realpathSync(path)
   } catch {
-    return undefined
+    return false
+  }
+}
+
+function listNames(folder: string): string[] {
+  try {
+    return readdirSync(folder)
+  } catch {
+    return []
+  }
+}
+
+function readIfRunning(path: string): RunningApi[] {
+  try {
+    const api = v.parse(ApiFileSchema, tryParseJson(readFileSync(path, 'utf8')))
+    const isRunning =
+      api.startTime === undefined
+        ? process.kill(api.pid, 0)
+        : readProcStat(api.pid)[START_TIME_FIELD] === api.startTime
+    return isRunning ? [api] : []
+  } catch {
+    return []
   }
 }

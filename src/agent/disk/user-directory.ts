@@ -21,6 +21,25 @@ export async function openUserDirectory(): Promise<string | undefined> {
   return undefined
 }
 
+/** Returns those directories that `openUserDirectory` may have created for this user. Never throws. */
+export function listUserDirectories(): string[] {
+  return [getPathInHome, getTemporaryPath].flatMap((getPath) => {
+    try {
+      return statSync(getPath()).uid === process.geteuid?.() ? getPath() : []
+    } catch {
+      return []
+    }
+  })
+}
+
+function getPathInHome(): string {
+  return join(homedir(), USER_DIRECTORY)
+}
+
+function getTemporaryPath(): string {
+  return join(tmpdir(), `murmur-${process.geteuid?.()}`)
+}
+
 /**
  * Cleaners delete old temporary files, and users or other hosts delete those in the home. This keeps a
  * file recent, and restores it if it is gone, until the scope closes.
@@ -41,7 +60,7 @@ export function keepUserFile(
 }
 
 async function openInHome(): Promise<string | undefined> {
-  const path = join(homedir(), USER_DIRECTORY)
+  const path = getPathInHome()
   if (!isAbsolute(path) || wouldRootTakeUserDirectory(path)) return undefined
   await createWritable(path)
   return (await stat(path)).uid === process.geteuid?.() ? path : undefined
@@ -57,7 +76,7 @@ export function wouldRootTakeUserDirectory(path: string): boolean {
 /** Any user can take the name first, so the directory must be a real one, our own, and private. */
 async function openInTemporaryDirectory(): Promise<string | undefined> {
   const user = process.geteuid?.()
-  const path = join(tmpdir(), `murmur-${user}`)
+  const path = getTemporaryPath()
   await createWritable(path)
   const stats = await lstat(path)
   const isPrivate = stats.uid === user && (stats.mode & 0o777) === PRIVATE_DIRECTORY_MODE
