@@ -349,6 +349,10 @@ const evidence = v.looseObject({
       'after a crash.',
   ),
   detail: described(v.string(), 'A description.'),
+  output: described(
+    v.optional(v.string()),
+    'The output of a health check, if `detail` ends with one.',
+  ),
 })
 
 const toleratedSilence = v.optional(
@@ -608,6 +612,10 @@ const service = v.looseObject({
   words: described(
     v.string(),
     'The latest output of the health check. Empty while the instance is up.',
+  ),
+  isAgentText: described(
+    v.optional(v.boolean()),
+    "True if `words` is the agent's own reason, such as a closed port.",
   ),
   node: described(v.string(), 'The name of the node on which the instance runs.'),
   hostId,

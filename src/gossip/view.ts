@@ -82,6 +82,8 @@ export interface Evidence {
   /** For a suspicion, the member's phi on this node at that time, or 25.4 for crash proof. */
   readonly phi: number | null
   readonly detail: string
+  /** The output of a health check, if `detail` ends with one. */
+  readonly output?: string
   /**
    * Marks the report of a silence that counts against its reporter; see `reports/blame.ts`.
    * @internal

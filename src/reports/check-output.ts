@@ -1,27 +1,26 @@
 /**
  * Tells the output of a health check, which may hold a password, from the reasons that an agent
- * words itself. Both are gossiped in one field, so a text that is not listed here counts as output.
+ * words itself. Both are gossiped in one field, so a text without the agent's mark counts as output.
  */
 
 /** Stands for an output that the caller may not see. */
 export const WITHHELD = '(withheld)'
 
-const AGENT_TEXTS = [
-  /|up|starting|failing|draining|down/,
-  /not checked yet|no passing check result yet|flapping; waiting until it is stable/,
-  /nothing is listening( on TCP port \d+)?/,
-  /listening only on (IPv6|[\da-f.:]+( and [\da-f.:]+)*), not on (its advertised address|[\d.]+)/,
-  /connect E[A-Z]+ [\da-f.:]+/,
-  /((connection )?timed out after|no heartbeat for) [\d.]+ s/,
-  /exit code \d+/,
-]
-const AGENT_TEXT = new RegExp(`^(${AGENT_TEXTS.map(({ source }) => source).join('|')})$`)
+export interface TextSource {
+  /** True if the agent has worded the text itself, so that it holds no output of a check. */
+  readonly isAgentText?: boolean | undefined
+}
 
-export function isCheckOutput(text: string): boolean {
-  return !AGENT_TEXT.test(text)
+/** Returns the fields that carry the mark into another object. */
+export function markAgentText(isAgentText: boolean | undefined): { readonly isAgentText?: true } {
+  return isAgentText === true ? { isAgentText } : {}
+}
+
+export function isCheckOutput(text: string, { isAgentText }: TextSource): boolean {
+  return text !== '' && isAgentText !== true
 }
 
 /** The `words` of a draining service are the reason for its maintenance. */
-export function hasCheckOutput({ state, words }: { state: string; words: string }): boolean {
-  return state !== 'draining' && isCheckOutput(words)
+export function hasCheckOutput(service: TextSource & { state: string; words: string }): boolean {
+  return service.state !== 'draining' && isCheckOutput(service.words, service)
 }

@@ -38,6 +38,7 @@ import { utf8Length } from '../base/utf8.js'
 import type { HostId } from '../gossip/identity.js'
 import type { GossipView, MemberView } from '../gossip/view.js'
 import { MAX_METADATA_VALUE_BYTES } from '../gossip/wire/member-update.js'
+import { markAgentText, type TextSource } from './check-output.js'
 
 /**
  * Delay between announcing that services are draining and letting them stop. Traefik, the slowest
@@ -203,7 +204,7 @@ const UnhealthyState = struct({
 })
 
 /** Why a service is not up. */
-export interface UnhealthyService extends Infer<typeof UnhealthyState> {
+export interface UnhealthyService extends Infer<typeof UnhealthyState>, TextSource {
   /** The latest output of the service's health check, or the reason for its maintenance. */
   readonly words: string
   readonly isInMaintenance?: boolean
@@ -215,17 +216,21 @@ const CheckReport = struct({
   output: outputText,
 })
 /** The state of a `PublishedCheck`. A check without a report is passing. */
-export type CheckReport = Infer<typeof CheckReport>
+export type CheckReport = Infer<typeof CheckReport> & TextSource
 export type CheckStatus = CheckReport['status']
 
 const HealthEntry = withExtension(
   pair(list(UnhealthyState, MAX_SERVICES), truncatedList(outputText, MAX_CHECK_OUTPUTS)),
-  struct({
-    /** One item per unhealthy service. */
-    inMaintenance: list(flag, MAX_SERVICES),
-    checks: anyList(CheckReport),
-    nodeMaintenance: nullable(outputText),
-  }),
+  withExtension(
+    struct({
+      /** One item per unhealthy service. */
+      inMaintenance: list(flag, MAX_SERVICES),
+      checks: anyList(CheckReport),
+      nodeMaintenance: nullable(outputText),
+    }),
+    /** `isAgentText` of each unhealthy service, and then of each check. */
+    anyList(flag),
+  ),
 )
 
 /** The health of all services of one agent. */
@@ -261,22 +266,31 @@ function toHealthEntry(
     checks: checks.map((check) => ({ ...check, output: check.output.slice(0, maxChars) })),
     nodeMaintenance: nodeMaintenance?.slice(0, maxChars) ?? null,
   }
+  const flags = [...unhealthy, ...checks].map(({ isAgentText = false }) => isAgentText)
+  const marks = flags.includes(true) ? flags : undefined
   const needsExtension =
-    checks.length > 0 || nodeMaintenance !== undefined || extension.inMaintenance.includes(true)
+    checks.length > 0 ||
+    nodeMaintenance !== undefined ||
+    extension.inMaintenance.includes(true) ||
+    marks !== undefined
   const outputs = unhealthy.map(({ words }) => words.slice(0, maxChars))
-  return [[unhealthy, outputs], needsExtension ? extension : undefined]
+  return [[unhealthy, outputs], needsExtension ? [extension, marks] : undefined]
 }
 
 export function decodeServiceHealth(bytes: Uint8Array | undefined): Required<AgentHealth> {
   const entry = bytes && decodePrefix(HealthEntry, bytes)
-  const [[unhealthy, outputs], extension] = entry ?? [[[], []], undefined]
+  const [[unhealthy, outputs], [extension, marks = []] = []] = entry ?? [[[], []], undefined]
   return {
     unhealthy: unhealthy.map((service, index) => ({
       ...service,
       words: outputs[index] ?? '',
+      ...markAgentText(marks[index]),
       ...(extension?.inMaintenance[index] === true && { isInMaintenance: true }),
     })),
-    checks: extension?.checks ?? [],
+    checks: (extension?.checks ?? []).map((check, index) => ({
+      ...check,
+      ...markAgentText(marks[unhealthy.length + index]),
+    })),
     nodeMaintenance: extension?.nodeMaintenance ?? undefined,
   }
 }
@@ -287,7 +301,7 @@ export function decodeServiceHealth(bytes: Uint8Array | undefined): Required<Age
 export type ServiceState = 'up' | 'starting' | 'failing' | 'draining' | 'down'
 
 /** A service on a particular node, with its health. */
-export interface ServiceInstance extends BaseService {
+export interface ServiceInstance extends BaseService, TextSource {
   readonly state: ServiceState
   /** The latest output of the health check, or '' while the service is up. */
   readonly words: string
@@ -333,12 +347,18 @@ export function listMemberServices(member: ServiceHost): readonly DetailedServic
   const { name: node, hostId, dc, rack } = member
   const { host = '' } = splitAddress(member.address) ?? {}
   return decodeServices(servicesEntry).map(({ checks, ...service }) => {
-    const { state = 'up', words = '', isInMaintenance } = unhealthy.get(service.id) ?? {}
+    const {
+      state = 'up',
+      words = '',
+      isAgentText,
+      isInMaintenance,
+    } = unhealthy.get(service.id) ?? {}
     return {
       ...service,
       host: service.host || host,
       state: member.liveness === 'down' ? 'down' : state,
       words,
+      ...markAgentText(isAgentText),
       node,
       hostId,
       dc,

@@ -69,8 +69,15 @@ export function createExplanation(
     hostId,
     verdict: gone ?? liveness,
     since: since === null ? null : formatIsoTime(since),
-    evidence: evidence.map(({ time, kind, by, phi, detail }) => {
-      return { time: formatIsoTime(time), kind, by, phi, detail }
+    evidence: evidence.map(({ time, kind, by, phi, detail, output }) => {
+      return {
+        time: formatIsoTime(time),
+        kind,
+        by,
+        phi,
+        detail,
+        ...(output !== undefined && { output }),
+      }
     }),
     next,
   }

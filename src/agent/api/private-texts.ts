@@ -52,10 +52,10 @@ export function withholdFromBody(route: Route, body: object, query: Query): obje
 }
 
 export function withholdFromEvent(entry: EmittedEvent): EmittedEvent | undefined {
-  const { state, words } = entry.details
+  const { state, words, isAgentText } = entry.details
   if (entry.event !== 'service.down' || typeof state !== 'string' || typeof words !== 'string')
     return undefined
-  if (!hasCheckOutput({ state, words })) return undefined
+  if (!hasCheckOutput({ state, words, isAgentText: isAgentText === true })) return undefined
   return { ...entry, details: { ...entry.details, words: WITHHELD } }
 }
 
@@ -111,16 +111,19 @@ function withholdFinding(finding: FindingTexts): object | undefined {
   if (code !== 'service.failing') return undefined
   // A long finding is gossiped without its evidence, or with its text cut off.
   const output = 'output' in evidence ? String(evidence.output) : undefined
-  if (output !== undefined && !isCheckOutput(output)) return undefined
+  const isAgentText = 'isAgentText' in evidence && evidence.isAgentText === true
+  if (output !== undefined && !isCheckOutput(output, { isAgentText })) return undefined
   const start =
     output !== undefined && what.endsWith(output) ? what.slice(0, -output.length) : `${node}: `
   return { ...finding, what: start + WITHHELD, evidence: { ...evidence, output: WITHHELD } }
 }
 
-function withholdEvidence(entry: { kind: string; detail: string }): object | undefined {
-  const [, start, state = '', words = ''] = /^(.*? is (\w+): )(.*)$/s.exec(entry.detail) ?? []
-  if (entry.kind !== 'service' || !hasCheckOutput({ state, words })) return undefined
-  return { ...entry, detail: `${start}${WITHHELD}` }
+function withholdEvidence(
+  entry: Body<'GET /v1/explain/:node'>['evidence'][number],
+): object | undefined {
+  const { detail, output } = entry
+  if (output === undefined) return undefined
+  return { ...entry, detail: detail.slice(0, -output.length) + WITHHELD, output: WITHHELD }
 }
 
 /** Whether a metadata value holds a private text, by key. */
@@ -137,7 +140,9 @@ const PRIVATE_METADATA = new Map<string, (value: Uint8Array) => boolean>([
     UNHEALTHY_SERVICES_METADATA_KEY,
     (value) => {
       const { unhealthy, checks } = decodeServiceHealth(value)
-      return unhealthy.some(hasCheckOutput) || checks.some(({ output }) => isCheckOutput(output))
+      return (
+        unhealthy.some(hasCheckOutput) || checks.some((each) => isCheckOutput(each.output, each))
+      )
     },
   ],
 ])

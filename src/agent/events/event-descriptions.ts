@@ -95,6 +95,7 @@ export const EVENT_DESCRIPTIONS: {
       address: '',
       state: '',
       words: 'the output of its check',
+      isAgentText: "true if `words` is the agent's own reason",
     },
   },
   'database.primary': {

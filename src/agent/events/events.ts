@@ -274,6 +274,8 @@ export const EVENT_DEFINITIONS = {
       readonly state: 'starting' | 'failing' | 'draining' | 'down' | 'gone'
       /** The last output of its health check. */
       readonly words: string
+      /** True if `words` is the agent's own reason, such as a closed port. */
+      readonly isAgentText?: true
     }
   >('warn'),
   'lock.lost': agentEvent<{

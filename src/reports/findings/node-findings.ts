@@ -535,6 +535,8 @@ export const NODE_FINDINGS = {
     readonly unavailable: readonly string[]
     /** The output of the first failing check. */
     readonly output: string
+    /** True if `output` is the agent's own reason, such as a closed port. */
+    readonly isAgentText?: true
   }>({
     summary: 'a service instance fails its health check',
     critical: ({ unavailable }) => unavailable.length > 0,

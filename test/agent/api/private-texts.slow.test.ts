@@ -161,6 +161,23 @@ testAsRoot("another user still sees the agent's own texts, and the built-in sett
   expect(settings.map(({ name }) => name)).not.toContain('app.database')
 })
 
+testAsRoot('the source of a text decides whether it is withheld, and not its wording', async () => {
+  const { agent, db, consul } = await startWithServices()
+  const words = agent.services('closed')[0]?.words ?? ''
+  db.reportHealth(false, words)
+  await until(() => agent.services('db')[0]?.words === words)
+  const read = (name: string) =>
+    readAs(
+      NOBODY,
+      `http://${agent.api}/v1/services?name=${name}`,
+      `http://${consul}/v1/health/service/${name}`,
+    )
+  for (const { body } of await read('closed')) expect(body).toContain(words)
+  for (const { body } of await read('db')) expect(body).not.toContain(words)
+  const [explained] = await readAs(NOBODY, `http://${agent.api}/v1/explain/a`)
+  expect(explained?.body.split(words)).toHaveLength(2)
+})
+
 testAsRoot('another user can survey the cluster for a simulation', async () => {
   const { agent } = await startWithServices()
   await submitSecret(agent.api, 'app.database')

@@ -65,6 +65,21 @@ test('released agents see a service in maintenance as draining', () => {
   expect(decodeServiceHealth(bytes)).toEqual(health)
 })
 
+test("the marks of the agent's own texts follow the bytes that 0.12.0 sends and reads", () => {
+  const service = { id: 'web', state: 'failing', words: 'closed' } as const
+  const check = { id: 'alive', status: 'critical', output: 'slow' } as const
+  const unmarked = { unhealthy: [service], checks: [check, check] }
+  const marked = {
+    unhealthy: [{ ...service, isAgentText: true }],
+    checks: [check, { ...check, isAgentText: true }],
+  }
+  const former = encodeServiceHealth(unmarked) ?? EMPTY
+  const bytes = encodeServiceHealth(marked) ?? EMPTY
+  expect(bytes.subarray(0, former.length)).toEqual(former)
+  expect(decodeServiceHealth(former)).toEqual(unmarked)
+  expect(decodeServiceHealth(bytes)).toEqual(marked)
+})
+
 test('a truncated extension does not hide the services before it', () => {
   const bytes = encodeServices([{ ...WEB, checks: [CHECK] }]) ?? EMPTY
   expect(decodeServices(bytes.subarray(0, -1))).toEqual([WEB])
@@ -80,7 +95,12 @@ test('the worst health of any accepted services fits in an entry of the same siz
     const services: PublishedService[] = []
     while (canPublishServices([...services, service], maxBytes)) services.push(service)
     const health: AgentHealth = {
-      unhealthy: services.map(() => ({ id: shape.id, state: 'failing', words: output })),
+      unhealthy: services.map(() => ({
+        id: shape.id,
+        state: 'failing',
+        words: output,
+        isAgentText: true,
+      })),
       checks: services.flatMap(() =>
         shape.checkIds.map((each) => ({ id: each, status: 'critical' as const, output })),
       ),

@@ -1,6 +1,7 @@
 /** Withholds the output of checks from other users of the host, if there are no API tokens. */
-import { isCheckOutput, WITHHELD } from '../../../reports/check-output.js'
+import { WITHHELD } from '../../../reports/check-output.js'
 import { formatJson, type ConsulCall } from './call.js'
+import { HAS_CHECK_OUTPUT } from './responses.js'
 
 /** Like `formatJson`, for a body that may contain checks. It may change them. */
 export async function formatWithChecks(call: ConsulCall, body: unknown): Promise<string> {
@@ -12,10 +13,8 @@ export async function formatWithChecks(call: ConsulCall, body: unknown): Promise
 
 function collectPrivateChecks(value: unknown, found: { Output: unknown }[]): typeof found {
   if (typeof value !== 'object' || value === null) return found
-  // A service's metadata may have any keys, but holds no list.
-  if (!('Output' in value && 'ServiceTags' in value && Array.isArray(value.ServiceTags)))
+  if (!(HAS_CHECK_OUTPUT in value && 'Output' in value))
     for (const each of Object.values(value)) collectPrivateChecks(each, found)
-  else if ('ServiceID' in value && value.ServiceID !== '' && isCheckOutput(String(value.Output)))
-    found.push(value)
+  else if (value[HAS_CHECK_OUTPUT] === true) found.push(value)
   return found
 }

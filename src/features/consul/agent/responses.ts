@@ -1,5 +1,6 @@
 /** Renders nodes, services and checks as the JSON objects of Consul's API. */
 import { splitAddress } from '../../../base/address.js'
+import { hasCheckOutput, isCheckOutput } from '../../../reports/check-output.js'
 import type {
   CheckStatus,
   DetailedServiceInstance,
@@ -32,6 +33,9 @@ const SERF_VERSIONS = {
   DelegateCur: 0,
 }
 
+/** JSON omits a symbol. */
+export const HAS_CHECK_OUTPUT = Symbol('hasCheckOutput')
+
 export interface ConsulCheck {
   readonly Node: string
   readonly CheckID: string
@@ -39,6 +43,8 @@ export interface ConsulCheck {
   readonly Status: CheckStatus
   readonly Notes: string
   readonly Output: string
+  /** Whether `Output` is withheld from other users. */
+  readonly [HAS_CHECK_OUTPUT]?: boolean
   readonly ServiceID: string
   readonly ServiceName: string
   readonly ServiceTags: readonly string[]
@@ -148,13 +154,14 @@ export function renderServiceChecks(
     ServiceName: name,
     ServiceTags: instance.tags,
   }
-  const checks = (instance.checks ?? []).map((check) => ({
+  const checks = (instance.checks ?? []).map((check): ConsulCheck => ({
     ...template,
     CheckID: check.id,
     Name: check.name || template.Name,
     Status: check.status,
     Notes: check.notes,
     Output: check.output,
+    [HAS_CHECK_OUTPUT]: isCheckOutput(check.output, check),
     Type: check.type,
   }))
   if (instance.isInMaintenance)
@@ -169,6 +176,7 @@ export function renderServiceChecks(
     ...template,
     Status: state === 'up' ? 'passing' : 'critical',
     Output: words || state,
+    [HAS_CHECK_OUTPUT]: hasCheckOutput(instance),
   }
   if (checks.length === 0) return [{ ...stateCheck, CheckID: `service:${id}` }]
   const isExplained =

@@ -1,10 +1,11 @@
 /** The status of one health check, derived from its consecutive results. */
 import type { Millis } from '../../../base/machine.js'
+import type { TextSource } from '../../../reports/check-output.js'
 import type { CheckStatus } from '../../../reports/service-metadata.js'
 import type { CheckPolicy } from './registration.js'
 import { errorMessage } from '../../../base/error-details.js'
 
-export interface CheckResult {
+export interface CheckResult extends TextSource {
   readonly status: CheckStatus
   /** The start of the check's output, on one line. */
   readonly output: string
@@ -17,6 +18,7 @@ export function toFailedResult(error: unknown): CheckResult {
 export class CheckState {
   status: CheckStatus
   output = ''
+  isAgentText = false
   private readonly policy: CheckPolicy
   /** The first result takes effect regardless of the thresholds. */
   private hasResult = false
@@ -30,13 +32,15 @@ export class CheckState {
     this.criticalSince = now
   }
 
-  record({ status, output }: CheckResult, now: Millis): void {
+  record({ status, output, isAgentText = false }: CheckResult, now: Millis): void {
     const hasFailed = status === 'critical'
     this.failures = hasFailed ? this.failures + 1 : 0
     this.successes = hasFailed ? 0 : this.successes + 1
     const next = this.hasResult ? this.applyThresholds(status) : status
     this.hasResult = true
-    if (next !== undefined) this.setStatus(next, output, now)
+    if (next === undefined) return
+    this.setStatus(next, output, now)
+    this.isAgentText = isAgentText
   }
 
   /** Discards all results, because they describe a process that has ended. */
@@ -45,6 +49,7 @@ export class CheckState {
     this.successes = 0
     this.failures = 0
     this.setStatus('critical', output, now)
+    this.isAgentText = false
   }
 
   /** Whether the check has been critical for so long that its service is to be deregistered. */

@@ -66,7 +66,7 @@ export class HealthCheck {
     const output = `no heartbeat for ${probe.ttlMs / 1000} s`
     this.cancelTtl?.()
     this.cancelTtl = this.deps.scope.after(probe.ttlMs, () =>
-      this.record({ status: 'critical', output }),
+      this.record({ status: 'critical', output, isAgentText: true }),
     )
   }
 

@@ -8,6 +8,7 @@ import { connect } from 'node:net'
 import { joinAddress } from '../../../base/address.js'
 import type { Millis } from '../../../base/machine.js'
 import { stripUrl } from '../../../base/secrets.js'
+import { markAgentText } from '../../../reports/check-output.js'
 import { type CheckResult, toFailedResult } from './check-state.js'
 import type { CheckTargets } from './check-targets.js'
 import { isSelfConnection } from './connection-monitor.js'
@@ -206,10 +207,12 @@ export async function checkCommand(
   child.stdout.destroy()
   child.stderr.destroy()
   const { exitCode, signalCode } = child
+  const printed = collector.toLine()
   const why = hasTimedOut ? describeTimeout(timeoutMs) : (signalCode ?? `exit code ${exitCode}`)
   return {
     status: !hasTimedOut && exitCode === 0 ? 'passing' : 'critical',
-    output: `${why} ${collector.toLine()}`.trim(),
+    output: `${why} ${printed}`.trim(),
+    ...markAgentText(printed === ''),
   }
 }
 

@@ -54,8 +54,8 @@ export function createServiceHandlers(services: ServiceSources): Pick<Handlers, 
 }
 
 function toServiceEntry(instance: ServiceInstance) {
-  const { id, name, tags, state, words, node, hostId, dc, rack } = instance
+  const { id, name, tags, state, words, isAgentText, node, hostId, dc, rack } = instance
   const address = joinAddress(instance.host, instance.port)
   const texts = Object.fromEntries(instance.texts)
-  return { id, name, tags, state, words, node, hostId, dc, rack, address, texts }
+  return { id, name, tags, state, words, isAgentText, node, hostId, dc, rack, address, texts }
 }

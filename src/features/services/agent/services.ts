@@ -8,6 +8,7 @@ import {
   UNHEALTHY_SERVICES_METADATA_KEY,
   type ReservedKey,
 } from '../../../base/metadata-keys.js'
+import { markAgentText } from '../../../reports/check-output.js'
 import { createFinding } from '../../../reports/finding.js'
 import { splitAddress } from '../../../base/address.js'
 import type { Address, Millis } from '../../../base/machine.js'
@@ -365,11 +366,11 @@ export class LocalServices {
    * urgent.
    */
   private updateFinding(now: Millis): void {
-    const failing = this.health.published.unhealthy.flatMap(({ id, state, words }) => {
+    const failing = this.health.published.unhealthy.flatMap(({ id, state, words, isAgentText }) => {
       const watched = this.watched.get(id)
       if (watched === undefined || state === 'draining') return []
       if (state === 'starting' && watched.getUnhealthyDuration(now) < STARTUP_GRACE_MS) return []
-      return { id, name: watched.registration.name, words }
+      return { id, name: watched.registration.name, words, isAgentText }
     })
     if (failing.length === 0) return this.deps.findings.clear('service.failing')
     const unavailableNames = [...new Set(failing.map(({ name }) => name))].filter(
@@ -380,6 +381,7 @@ export class LocalServices {
         instances: failing.map(({ id }) => id),
         unavailable: unavailableNames,
         output: truncateOutput(failing[0]?.words ?? ''),
+        ...markAgentText(failing[0]?.isAgentText),
       }),
     )
   }

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { monotonic } from '../../../agent/system/clock.js'
 import type { Millis } from '../../../base/machine.js'
+import { markAgentText } from '../../../reports/check-output.js'
 import type { CheckReport, UnhealthyService } from '../../../reports/service-metadata.js'
 import type { CheckResult } from './check-state.js'
 import type { CheckTargets } from './check-targets.js'
@@ -41,6 +42,8 @@ export class WatchedService {
   /** The failure that a service without a TTL check has reported about itself. */
   private reportedFailure: string | undefined
   private health = new ServiceHealth()
+  /** Whether the problem that `health` has is the output of a check, or the service's own report. */
+  private isProblemOutput = false
   /** When the service became unhealthy or was last registered; undefined while it is healthy. */
   private unhealthySince: Millis | undefined = monotonic()
 
@@ -101,7 +104,8 @@ export class WatchedService {
   observeStatus(): UnhealthyService | undefined {
     if (this.isDraining) return { id: this.id, state: 'draining', words: '' }
     const { state, reason } = this.health.observeStatus(monotonic())
-    return state === 'up' ? undefined : { id: this.id, state, words: reason }
+    if (state === 'up') return undefined
+    return { id: this.id, state, words: reason, ...markAgentText(!this.isProblemOutput) }
   }
 
   /**
@@ -109,10 +113,11 @@ export class WatchedService {
    * often changes with every run.
    */
   listCheckReports(): CheckReport[] {
-    return this.checks.flatMap(({ definition: { id }, state: { status, output }, isTtl }) =>
-      id === undefined || (status === 'passing' && !(isTtl && output))
-        ? []
-        : { id, status, output },
+    return this.checks.flatMap(
+      ({ definition: { id }, state: { status, output, isAgentText }, isTtl }) =>
+        id === undefined || (status === 'passing' && !(isTtl && output))
+          ? []
+          : { id, status, output, ...markAgentText(isAgentText) },
     )
   }
 
@@ -155,8 +160,12 @@ export class WatchedService {
   private updateHealth(): void {
     const now = monotonic()
     const failed = this.checks.filter(({ state }) => state.status === 'critical')
-    const output = failed.find(({ state }) => state.output !== '')?.state.output
-    const checkProblem = failed.length > 0 ? (output ?? 'no passing check result yet') : undefined
+    const shown = failed.find(({ state }) => state.output !== '')?.state
+    const checkProblem =
+      failed.length > 0 ? (shown?.output ?? 'no passing check result yet') : undefined
+    this.isProblemOutput =
+      this.port.problem === undefined &&
+      (this.reportedFailure !== undefined || shown?.isAgentText === false)
     this.health.update(this.port.problem ?? this.reportedFailure ?? checkProblem, now)
     this.unhealthySince = this.health.isHealthy ? undefined : (this.unhealthySince ?? now)
     this.deps.onChange()
