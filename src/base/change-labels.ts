@@ -1,7 +1,7 @@
 /**
- * Rewords the label of a ring change, such as `leave n4`, for people. The API's labels are frozen,
- * and begin with the kind of change. Some kinds are not the name of their command: `murmur leave`
- * is not a decommission.
+ * Decodes the label of a ring change, such as `leave n4`, and rewords it for people. A label is a frozen
+ * format of the API and of gossip, and only this file reads it. Some kinds are not the name of their
+ * command: `murmur leave` is not a decommission.
  */
 
 interface Wording {
@@ -39,11 +39,22 @@ export function toNounPhrase(label: string): string {
   return reword(label, 'noun')
 }
 
-/** What the change is about: `n4`. */
-export function getChangeSubject(label: string): string {
-  return label.replace(/^\S+ ?/, '')
+interface ChangeLabel {
+  /** The code of the change, such as `leave`. */
+  readonly kind: string
+  /** What the change is about: `n4`, or `n4 to n5`. */
+  readonly subject: string
+  /** The standby agent that takes the place of a node that leaves. */
+  readonly successor: string | undefined
+}
+
+export function decodeChangeLabel(label: string): ChangeLabel {
+  const [kind = '', ...words] = label.split(' ')
+  const subject = words.join(' ')
+  return { kind, subject, successor: kind === 'leave' ? / to (.+)/.exec(subject)?.[1] : undefined }
 }
 
 function reword(label: string, form: keyof Wording): string {
-  return label.replace(/^\S+/, (kind) => WORDING_BY_KIND.get(kind)?.[form] ?? kind)
+  const { kind } = decodeChangeLabel(label)
+  return (WORDING_BY_KIND.get(kind)?.[form] ?? kind) + label.slice(kind.length)
 }

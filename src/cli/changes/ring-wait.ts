@@ -3,7 +3,7 @@
  * stable when no range movement or change request is pending and all live nodes have the same ring
  * record.
  */
-import { toCommandLabel } from '../../base/change-labels.js'
+import { decodeChangeLabel, toCommandLabel } from '../../base/change-labels.js'
 import * as v from 'valibot'
 import { tryParseJson } from '../../base/json.js'
 import { escapeText } from '../../base/escape-text.js'
@@ -196,8 +196,7 @@ export function describePendingWork(
  * knowing more: any other request may be another operator's response to an outage.
  */
 function awaitsStandbyAgent({ what, steps = [] }: MovesResponse['intents'][number]): boolean {
-  const isSuccessor = (name: string): boolean =>
-    what.startsWith('leave ') && what.endsWith(` to ${name}`)
+  const isSuccessor = (name: string): boolean => name === decodeChangeLabel(what).successor
   return steps.some((step) => v.is(StartStep, step) && step.nodes.some(isSuccessor))
 }
 

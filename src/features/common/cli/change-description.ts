@@ -2,7 +2,7 @@
  * Describes the six steps of a ring change, for the live view and the dashboard. In a small cluster,
  * a step's title and text together fit 80 columns.
  */
-import { getChangeSubject, toNounPhrase } from '../../../base/change-labels.js'
+import { decodeChangeLabel, toNounPhrase } from '../../../base/change-labels.js'
 import { formatList } from '../../../base/format-list.js'
 import { formatSeconds } from '../../../base/quantity.js'
 import { formatShare, getShownShare } from '../../../cli/layout/ownership.js'
@@ -48,13 +48,15 @@ export function describeChange(change: ChangeSteps): ChangeDescription {
 
 function describeAction({ what, autoRebalance }: ChangeSteps): string {
   if (autoRebalance) return 'the ring rebalances itself'
-  if (/^leave \S+$/.test(what)) return `${getChangeSubject(what)} leaves the ring`
+  const { kind, subject, successor } = decodeChangeLabel(what)
+  if (kind === 'leave' && successor === undefined) return `${subject} leaves the ring`
   const joiner = findJoiner(what)
   return joiner === undefined ? `the ${toNounPhrase(what)} runs` : `${joiner} joins the ring`
 }
 
 function findJoiner(what: string): string | undefined {
-  return what.startsWith('join ') ? getChangeSubject(what) : undefined
+  const { kind, subject } = decodeChangeLabel(what)
+  return kind === 'join' ? subject : undefined
 }
 
 function describeRequest({ what, request, autoRebalance }: ChangeSteps): string | undefined {
@@ -123,7 +125,7 @@ function explainRatification({ votes }: ChangeSteps): string | undefined {
 
 function describeStreaming({ what, phase, streams = [], result }: ChangeSteps): string | undefined {
   // After a change of replication, a stream may only compare the ranges that its node already has.
-  const receivers = what.startsWith('alter ') ? [] : streams.map(({ node }) => node)
+  const receivers = decodeChangeLabel(what).kind === 'alter' ? [] : streams.map(({ node }) => node)
   if (result === undefined) {
     if (phase !== 'moving') return undefined
     if (receivers.length === 0) return 'ranges are passing to their new replicas'

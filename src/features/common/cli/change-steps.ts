@@ -3,6 +3,7 @@
  * agent. Nothing is inferred: a step for which no report has evidence stays unobserved. The live
  * view and the dashboard both use it.
  */
+import { decodeChangeLabel } from '../../../base/change-labels.js'
 import { getShownShare } from '../../../cli/layout/ownership.js'
 import type { MovesResponse } from '../../../client/change-schemas.js'
 import type { ClusterStatus, NodeStatus } from '../../../reports/status.js'
@@ -59,8 +60,16 @@ export interface ChangeSteps {
   readonly result?: { readonly epoch: number; readonly nodes: readonly OwnershipChange[] }
 }
 
-/** The first word of each label whose change moves ranges. Its form is part of the API. */
-const MOVES_RANGES = /^(?:join|leave|exchange|remove|replace|rebalance|reweight|alter)\b/
+const KINDS_THAT_MOVE_RANGES = [
+  'join',
+  'leave',
+  'exchange',
+  'remove',
+  'replace',
+  'rebalance',
+  'reweight',
+  'alter',
+]
 /** Hundreds of nodes may join at once, and the outcome of each costs a request. */
 const MAX_FOLLOWED = 4
 /** A smaller difference in ownership is a rounding error. */
@@ -120,7 +129,9 @@ function listReportedChanges({ moves, intents, votes }: ChangeReport['moves']) {
   )
   return [moves, intents, decided.toReversed()].flatMap(
     (changes: readonly { readonly id: string; readonly what: string }[]) =>
-      changes.filter(({ what }) => MOVES_RANGES.test(what)).slice(0, MAX_FOLLOWED),
+      changes
+        .filter(({ what }) => KINDS_THAT_MOVE_RANGES.includes(decodeChangeLabel(what).kind))
+        .slice(0, MAX_FOLLOWED),
   )
 }
 

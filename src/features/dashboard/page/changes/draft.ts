@@ -2,7 +2,7 @@
  * The changes that the dashboard offers. Each draft describes the fields of its dialog and builds
  * the API request from their values.
  */
-import { toCommandLabel } from '../../../../base/change-labels.js'
+import { decodeChangeLabel, toCommandLabel } from '../../../../base/change-labels.js'
 import { escapeText } from '../../../../base/escape-text.js'
 import { shellQuote } from '../../../../base/shell-quote.js'
 import type { NodeResponse } from '../../../../client/response-schemas.js'
@@ -193,7 +193,7 @@ export function cancelDraft(id: string, what: string): ChangeDraft {
   const description =
     'If the join has started, the node is banned and its agent exits. It can join again only with ' +
     'an empty data directory.'
-  return what.startsWith('join ') ? { ...draft, description } : draft
+  return decodeChangeLabel(what).kind === 'join' ? { ...draft, description } : draft
 }
 
 export const rebalanceDraft: ChangeDraft = {

@@ -2,7 +2,7 @@
  * The range movements and pending change requests, with their estimated completion and what each is
  * waiting for.
  */
-import { getChangeSubject, toCommandLabel } from '../../../../base/change-labels.js'
+import { decodeChangeLabel, toCommandLabel } from '../../../../base/change-labels.js'
 import { formatBytes, formatSeconds } from '../../../../base/quantity.js'
 import type { MovesResponse } from '../../../../client/change-schemas.js'
 import { cancelDraft } from '../changes/draft.js'
@@ -57,7 +57,7 @@ function MoveItem({
   const [first] = parts
   if (first === undefined) return null
   const move = { ...first, copies: parts.flatMap(({ copies }) => copies) }
-  const others = parts.slice(1).map(({ what }) => getChangeSubject(what))
+  const others = parts.slice(1).map(({ what }) => decodeChangeLabel(what).subject)
   // Only a movement with an obstacle has advice. The other streams go on, but cannot end it.
   const isBlocked = isFrozen || Boolean(move.next)
   const obstacle = move.waitsFor ?? 'waits for a majority of the ring voters'
@@ -76,7 +76,7 @@ function MoveItem({
         <p class="buttons">
           {parts.map(({ id, what }) => (
             <ChangeButton key={id} draft={cancelDraft(id, what)}>
-              {parts.length === 1 ? 'Cancel' : `Cancel for ${getChangeSubject(what)}`}
+              {parts.length === 1 ? 'Cancel' : `Cancel for ${decodeChangeLabel(what).subject}`}
             </ChangeButton>
           ))}
         </p>
