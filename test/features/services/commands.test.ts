@@ -53,3 +53,27 @@ test('services --watch reports a service that fails right after the initial list
     },
   )
 })
+
+test('services --watch outlasts an agent that has not synchronized yet', () => {
+  let events: ServerResponse | undefined
+  return withServer(
+    ({ url = '' }, response) => {
+      if (url.startsWith('/v1/events')) return void (events = response).write('id: 1-0\n\n')
+      if (events === undefined) return sendJson(response, { services: [web] })
+      const error = { code: 'agent.unsynchronized', message: 'Not yet.', next: 'Try again.' }
+      response.writeHead(503).end(JSON.stringify({ error }))
+      const data = { time: '2026-03-01T12:00:00.000Z', event: 'service.up', service: 'web' }
+      events.write(`id: 1-1\ndata: ${JSON.stringify(data)}\n\n`)
+      events = undefined
+    },
+    async (api) => {
+      const context = new FakeContext()
+      let hasEnded = false
+      const exitCode = runCli(['services', '--watch', '--api', api], context)
+      void exitCode.finally(() => (hasEnded = true))
+      await until(() => hasEnded || context.out.text.includes(web.address))
+      context.interrupt()
+      expect([await exitCode, context.out.text]).toEqual([0, expect.stringContaining(web.address)])
+    },
+  )
+})

@@ -17,7 +17,7 @@ import {
   type CommandContext,
   printLine,
 } from '../../../cli/command-context.js'
-import { usageError } from '../../../cli/failure.js'
+import { CommandFailure, usageError } from '../../../cli/failure.js'
 import { formatEventLine } from '../../../cli/layout/event.js'
 import { parseDisplayEvent } from '../../../cli/layout/event-text.js'
 import { formatTable } from '../../../cli/layout/table.js'
@@ -56,12 +56,18 @@ export async function listServices(
   if (options.watch !== true) return list()
   const path = '/v1/events?types=service.*'
   let isListed = false
+  let hasWarned = false
+  const tolerateUnsynchronized = (error: unknown): false => {
+    if (!(error instanceof CommandFailure) || error.code !== 'agent.unsynchronized') throw error
+    if (!hasWarned) context.err.write('Waiting for the agent to synchronize with a peer.\n')
+    hasWarned = true
+    return false
+  }
   const events = followUntilStopped(context, { url, path, includeEmptyEvents: true })
   for await (const { data } of events) {
     // List only once the stream is open, so that no change falls between the listing and the
     // stream.
-    if (!isListed) await list()
-    isListed = true
+    isListed ||= await list().then(() => true, tolerateUnsynchronized)
     if (data === '') continue
     const event = parseDisplayEvent(data)
     if (event === undefined) context.err.write(MISSED_EVENTS_WARNING)
