@@ -165,17 +165,18 @@ test('a host that reaches no member denies nothing, and answers a blocked query 
     Promise.all(paths.map(async (path) => (await fetch(`http://${host}/v1/${path}`)).status))
   const denials = ['health/service/none', 'catalog/node/db', 'catalog/services', 'health/state/any']
   const local = ['agent/self', 'status/leader', 'catalog/node/web1', 'catalog/service/web']
-  const native = ['services?name=none', 'sd']
+  const native = ['services?name=none', 'services', 'sd']
 
   expect(await getStatuses(consul, denials)).toEqual(denials.map(() => 503))
   expect(await getStatuses(consul, local)).toEqual(local.map(() => 200))
-  expect(await getStatuses(web.api, native)).toEqual([503, 503])
+  expect(await getStatuses(web.api, native)).toEqual([503, 503, 503])
+  expect(await getStatuses(web.api, ['services?name=web'])).toEqual([200])
 
   const blocked = getStatuses(consul, ['health/service/none?index=7'])
   await agents.start('db', [], { bind, service })
   expect(await blocked).toEqual([200])
   expect(await getStatuses(consul, denials)).toEqual(denials.map(() => 200))
-  expect(await getStatuses(web.api, native)).toEqual([200, 200])
+  expect(await getStatuses(web.api, native)).toEqual([200, 200, 200])
 })
 
 test('a host is unready while its members have another key, but not while they are only gone', async () => {

@@ -31,7 +31,9 @@ export function createServiceHandlers(services: ServiceSources): Pick<Handlers, 
       if (!catalogue.isComplete) await catalogue.warmedUp
       const named = name === undefined ? catalogue.all : catalogue.getInstances(name)
       const found = named.filter(({ tags }) => tag === undefined || tags.includes(tag))
-      if (found.length === 0 && !catalogue.isComplete) return unsynchronizedResponse('the services')
+      // A list of the whole cluster with only this agent's instances says that all others are gone.
+      const isDenial = !found.some(({ node }) => name !== undefined || node !== catalogue.self.node)
+      if (isDenial && !catalogue.isComplete) return unsynchronizedResponse('the services')
       return { services: found.map(toServiceEntry) }
     },
     'PUT /v1/services/:id': async ({ params: { id }, body }) => {
