@@ -1,6 +1,6 @@
 /** Finds a join token in a file that all users of the host can read. `deploy/package.sh` does too. */
 import { realpathSync, statSync } from 'node:fs'
-import { dirname } from 'node:path'
+import { dirname, resolve } from 'node:path'
 import { msg, remoteCommand } from '../../base/message.js'
 import { shellQuote } from '../../base/shell-quote.js'
 import type { Configuration } from './configuration.js'
@@ -15,7 +15,7 @@ export function findOpenTokenFile({ join, origins }: Configuration): string | un
   const origin = origins.of['join']
   const configurationFile = typeof origin === 'object' && 'file' in origin ? origin.file : ''
   const file = isJoinToken(join) ? configurationFile : join
-  return file !== '' && isReadableByAll(file) ? file : undefined
+  return file !== '' && isReadableByAll(file) ? resolve(file) : undefined
 }
 
 /**

@@ -2,7 +2,7 @@
 import { afterAll, expect, test } from '@jest/globals'
 import { chmodSync, existsSync, mkdirSync, mkdtempSync } from 'node:fs'
 import { rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import { hasStoredRing, readNodeManifest } from '../../../src/agent/disk/node-manifest.js'
 import { encodeJoinToken } from '../../../src/agent/keys/join-token.js'
 import { generateKey } from '../../../src/agent/keys/keyring.js'
@@ -78,10 +78,15 @@ test('a member starts, and reports it until the file is private', async () => {
   const file = save(await first.joinToken(), 0o644)
   await first.stop('now')
   expect(await listProblems('--join', file)).toEqual([])
-  const client = new Client({ agents: (await start('a', { bind: first.address, join: file })).api })
+  const member = await start('a', { bind: first.address, join: relative('.', file) })
+  const client = new Client({ agents: member.api })
   const isReported = async () =>
     (await client.doctor()).findings.some(({ code }) => code === 'join.open')
   await until(isReported)
+  // The advice is followed in another directory than the agent's.
+  expect((await client.doctor()).findings).toContainEqual(
+    expect.objectContaining({ code: 'join.open', evidence: expect.objectContaining({ file }) }),
+  )
   chmodSync(file, 0o600)
   await until(async () => !(await isReported()))
 })
