@@ -3,6 +3,7 @@
  * `RingScenario` explains the fields.
  */
 import * as v from 'valibot'
+import { isDetectorSetting } from '../../src/cluster/detector-overrides.js'
 import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { MOVEMENTS, REPLICA_FAULTS } from '../swarm/ring/drills/combinations.js'
 import { DRILL_EPISODES } from '../swarm/ring/drills/drill-plan.js'
@@ -14,6 +15,13 @@ const flag = v.boolean('must be true or false')
 const YEAR_MS = 365 * 86_400_000
 const replicationFactor = integerInRange(1, 16)
 const dc = v.exactOptional(name)
+const setting = v.pipe(
+  name,
+  v.check(
+    (text): boolean => !isDetectorSetting(text),
+    'cannot be set, because the checks of a ring assume the default failure detector. Simulate it in a gossip scenario',
+  ),
+)
 
 const requests = [
   v.strictObject({ kind: v.literal('create'), keyspace: name, replicationFactor, dc }),
@@ -37,7 +45,11 @@ const requests = [
   v.strictObject({ kind: v.literal('cancel intent') }),
   v.strictObject({ kind: v.literal('cancel join'), node: name }),
   v.strictObject({ kind: v.literal('raise floor') }),
-  v.strictObject({ kind: v.literal('configure'), name, value: v.string('must be a string') }),
+  v.strictObject({
+    kind: v.literal('configure'),
+    name: setting,
+    value: v.string('must be a string'),
+  }),
 ] as const
 
 const REQUEST_KINDS = requests.map(({ entries: { kind } }) => kind.literal)
@@ -208,7 +220,7 @@ export const ringScenarioSchema = v.strictObject({
   /** No operator intervenes after the faults, and the automatic policies must finish in time. */
   policies: v.exactOptional(
     v.strictObject({
-      settings: v.record(v.string(), v.string('must be text'), 'must be a map of settings'),
+      settings: v.record(setting, v.string('must be text'), 'must be a map of settings'),
       joinerTimeout: span,
       ephemeral: v.optional(flag, false),
       within: span,

@@ -11,6 +11,7 @@ import { parse } from 'yaml'
 import { assertDefined } from '../../../src/base/assert.js'
 import { runCli } from '../../../src/cli/run.js'
 import { BASE_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
+import { detectorSettings } from '../../../src/gossip/detector/detector-settings.js'
 import { delays } from '../../../simulations/command/common-schema.js'
 import { parseGossipScenario } from '../../../simulations/command/gossip-file.js'
 import { listIdleLinkSettings } from '../../../simulations/command/idle-links.js'
@@ -164,6 +165,26 @@ test.each([
     problems: expect.arrayContaining([expect.objectContaining({ path })]),
   })
 })
+
+test.each(Object.keys(detectorSettings))(
+  'a ring file cannot set %s, because its checks assume the defaults',
+  (name) => {
+    const request = { kind: 'configure', name, value: '16' }
+    const file = {
+      initialSize: 1,
+      nodes: [{ name: 'n1' }],
+      tokens: 1,
+      replicationFactor: 1,
+      load: { clients: 0, keys: 1, pause: 0 },
+      policies: { settings: { [name]: '16' }, joinerTimeout: 0, within: 0 },
+      steps: [{ at: 0, action: { kind: 'request', by: 'n1', request } }],
+      faultPhase: 0,
+    }
+    expect(parseRingScenario(file, 'mine')).toMatchObject({
+      problems: [{ path: `policies.settings.${name}` }, { path: 'steps.0.action.request.name' }],
+    })
+  },
+)
 
 test.each([
   ['secondChance', 'simulate detection --set secondChance=true,false --seeds 1-2'],
