@@ -1,7 +1,8 @@
 /** Reads a list of edges as networkx, SNAP and spreadsheets write it. It knows no scenario. */
 import { at } from '../../../src/base/assert.js'
 import type { Edge } from '../../engine/graph.js'
-import { readLines, refuseLine, splitCells, type Delimiter, type Line } from './lines.js'
+import { NUMBER, readLines, refuseLine, splitCells, type Delimiter, type Line } from './lines.js'
+import { StrayLines } from './stray-lines.js'
 
 export const MAX_EDGE_FILE_BYTES = 64 * 1024 * 1024
 
@@ -52,10 +53,11 @@ const SOURCE_TITLE =
 const TARGET_TITLE =
   /^(?:(?:target|dst|dest|destination|to|end|receiver|recipient)(?:node)?(?:id)?|(?:node|id|vertex)[2b]|v)$/
 
-const NUMBER = /^[+-]?(?:\d+[.,]?\d*|\.\d+)(?:e[+-]?\d+)?$/i
 /** As pandas and NumPy write the integers of a table that also has weights. */
 const INTEGER_AS_FLOAT = /^\d+\.0+$|^\d\.\d+e\+\d+$/
 const TWO_PLAIN_CELLS = /^\s*([^\s,;"{]+)[\s,;]+([^\s,;"{]+)\s*$/
+/** Two numbers, as from `1 2 0,5`; the dashes of a rule or of a missing value; or half of `(1, 2)`. */
+const NO_ID = /^[\d.]+[\s,;]+[\d.\s,;]*$|^-+$|^[([][^)\]]*$/
 /** networkx names the nodes of a grid in this way. */
 const TWO_TUPLES = /^(\([^()]*\))\s+(\([^()]*\))(.*)$/
 
@@ -75,6 +77,7 @@ export function parseEdgeList(text: string, isNode: (id: string) => boolean): Ed
     return indexes.get(id) ?? 0
   }
   const edges: Edge[] = []
+  const strays = new StrayLines(columns)
   let first = header
   let hasAttributes = false
   for (const row of readRows(text)) {
@@ -86,6 +89,9 @@ export function parseEdgeList(text: string, isNode: (id: string) => boolean): Ed
     edges.push([indexOf(cells[columns[0]], line), indexOf(cells[columns[1]], line)])
     if (edges.length > 1 && indexes.size === known + 2 && isLateHeader(cells, isNode))
       throw refuseLine(line, 'a header must be the first line. Begin other text with #')
+    // networkx writes its dictionary only after an edge.
+    const addsNode = indexes.size > known && row.dictionary === undefined
+    strays.add(line, cells, addsNode && !columns.some((column) => isNode(at(cells, column))))
     hasAttributes ||= cells.length > 2 || dictionary !== '{}'
   }
   if (first === undefined || edges.length === 0)
@@ -98,6 +104,7 @@ export function parseEdgeList(text: string, isNode: (id: string) => boolean): Ed
       first.line,
       'this may be a header or an edge. Begin a header with #, or put the titles source and target above an edge',
     )
+  strays.refuseAny()
   const titles = header && columns.map((column) => at(header.cells, column))
   return { ids, firstLines, edges, titles, hasAttributes }
 }
@@ -114,9 +121,13 @@ function refuseOtherFormats(text: string): void {
 }
 
 function* readRows(text: string): Generator<Row> {
+  let width: number | undefined
   for (const line of readLines(text)) {
-    const [, one, other] = TWO_PLAIN_CELLS.exec(line.text) ?? []
-    yield one && other ? { line, cells: [one, other], delimiter: ' ' } : splitRow(line)
+    // In a wider table, `1,,5` has an empty cell.
+    const [, one, other] = ((width ?? 2) === 2 && TWO_PLAIN_CELLS.exec(line.text)) || []
+    const row: Row = one && other ? { line, cells: [one, other], delimiter: ' ' } : splitRow(line)
+    width ??= row.cells.length
+    yield row
   }
 }
 
@@ -218,8 +229,7 @@ function checkColumns(row: Row, first: Row, hasHeader: boolean): void {
 }
 
 function readId(cell: string | undefined, line: Line, isNode: (id: string) => boolean): string {
-  // Such a cell comes from a line with two kinds of delimiter, as in `1 2 0,5`.
-  if (!cell || /^[\d.]+[\s,;]+[\d.\s,;]*$/.test(cell))
+  if (!cell || (NO_ID.test(cell) && !isNode(cell)))
     throw refuseLine(line, `expected two nodes. ${ACCEPTED_FORM}`)
   const isInteger = INTEGER_AS_FLOAT.test(cell) && Number.isSafeInteger(Number(cell))
   return isInteger && !isNode(cell) ? String(Number(cell)) : cell.normalize()

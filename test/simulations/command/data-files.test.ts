@@ -64,6 +64,11 @@ describe('a file of edges', () => {
     ['Jos\u00e9 Ann\nJose\u0301 Bob', undefined, 'Ann Bob Jose: Ann~Jose Bob~Jose'],
     ['a b\nc d', ['a', 'b', 'c', 'd'], 'a b c d: a~b c~d'],
     ['1 1\n2 3\n3 2', undefined, '1 2 3: 2~3'],
+    ['1\t\t2\n2 \t3', undefined, '1 2 3: 1~2 2~3'],
+    ['1 2\n2 3\n3 t', ['1', '2', '3', 't'], '1 2 3 t: 1~2 2~3 3~t'],
+    ['1 2 {}\n2 3 {}\n3 Total {}', undefined, '1 2 3 Total: 1~2 2~3 3~Total'],
+    ['a,b,1\nb,c,2\nc,d,NA', undefined, 'a b c d: a~b b~c c~d'],
+    ['a b\nb sum\nb c', undefined, 'a b c sum: a~b b~c b~sum'],
   ])('%j with the nodes %j is %s', (text, given, expected) => {
     expect(read(text, given)).toBe(expected)
   })
@@ -85,6 +90,26 @@ describe('a file of edges', () => {
     ['%%MatrixMarket matrix coordinate real\n3 3 2\n1 2 1\n2 3 1', /Matrix Market/],
   ])('%j is refused', (text, message) => {
     expect(() => read(text)).toThrow(message)
+  })
+
+  test.each<[string, number]>([
+    ['source,target\nid,id\n1,2\n2,3', 2],
+    ['source,target,length\nname,name,km\nAnn,Bob,1\nBob,Cy,2', 2],
+    ['source target\n------ ------\nAnn Bob', 2],
+    ['source,target,length\n1,2,5\nAll,,5', 3],
+    ['source,target,length\n1,2,5\n2,,5', 3],
+    ['1,2\n2,3\nSumme,5', 3],
+    ['1 2\n2 3\n(2 rows)', 3],
+    ['Ann,Bob\nBob,Cy\nTotal,2', 3],
+    ['1,2\n2,NA\n3,NA\n3,4\n4,5', 2],
+    ['(1, 2)\n(2, 3)', 1],
+  ])('%j is refused at line %d, which would add a node', (text, line) => {
+    expect(() => read(text)).toThrow(new RegExp(`^line ${line} `))
+  })
+
+  test('may have many words among its numbers', () => {
+    const hex = Array.from({ length: 15 }, (_, i) => `${i.toString(16)} ${(i + 1).toString(16)}`)
+    expect(parseGraph(hex.join('\n'), undefined).names).toHaveLength(16)
   })
 
   test('with gaps in its numbers is refused beside a count that would invent nodes', () => {
