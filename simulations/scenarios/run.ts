@@ -100,6 +100,8 @@ export class GossipRun {
   readonly ring: { readonly operator: ScenarioOperator; readonly streams: SizedStreams } | undefined
   /** Moves only during overtime. */
   end: Millis
+  /** The idle time that the run has jumped over. */
+  skippedMs: Millis = 0
   private readonly latestEnd: Millis
   private readonly faultsEndAt: Millis
   private readonly scenario: Scenario
@@ -204,7 +206,7 @@ export class GossipRun {
         times[i - 1] ?? 0,
         Math.min(end, this.end),
         undefined,
-        undefined,
+        (duration) => (this.skippedMs += duration),
         mustBecomeIdle,
       )
   }

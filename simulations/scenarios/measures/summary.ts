@@ -22,11 +22,15 @@ export const MEASURE_BY_UPDATE = (
 /** Half a tick of the virtual clock. Adding a delay to a time can be off by less than this. */
 const TIME_RESOLUTION_MS: Millis = 0.0005
 
-/** @param gossipPeriod the length of a round */
+/**
+ * @param gossipPeriod the length of a round
+ * @param skippedMs the idle time that was not simulated
+ */
 export function summarizeRun(
   recorded: RunRecording,
   scenario: Scenario,
   gossipPeriod: Millis,
+  skippedMs: Millis = 0,
 ): Summary {
   const settled = scenario.settled === true
   const { alarms, traffic } = recorded
@@ -57,7 +61,7 @@ export function summarizeRun(
     mostBytesPerSecond: maximum(traffic.map((window) => window.most)),
     totalMessages: recorded.totalCost.messages,
     totalBytes: recorded.totalCost.bytes,
-    simulatedMs: toTime(recorded.until),
+    simulatedMs: toTime(recorded.until - skippedMs),
   }
 }
 

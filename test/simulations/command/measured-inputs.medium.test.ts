@@ -113,4 +113,7 @@ steps:
   expect(summary).toMatchObject({ detectionCoverage: 100, arrivalCoverage: 100 })
   expect(summary['steadyBytesPerSecond']).toBeGreaterThan(0)
   expect(recorded.tables.length).toBeLessThan(2000)
+  // The bound on false alarms derives from this, and skipped time can have none.
+  expect(summary['simulatedMs']).toBeGreaterThan(60_000)
+  expect(summary['simulatedMs']).toBeLessThan(3_600_000)
 })
