@@ -77,7 +77,7 @@ export function parseEdgeList(text: string, isNode: (id: string) => boolean): Ed
     return indexes.get(id) ?? 0
   }
   const edges: Edge[] = []
-  const strays = new StrayLines(columns)
+  const strays = new StrayLines()
   let first = header
   let hasAttributes = false
   for (const row of readRows(text)) {
@@ -89,9 +89,9 @@ export function parseEdgeList(text: string, isNode: (id: string) => boolean): Ed
     edges.push([indexOf(cells[columns[0]], line), indexOf(cells[columns[1]], line)])
     if (edges.length > 1 && indexes.size === known + 2 && isLateHeader(cells, isNode))
       throw refuseLine(line, 'a header must be the first line. Begin other text with #')
+    const ends = columns.map((column) => at(cells, column))
     // networkx writes its dictionary only after an edge.
-    const addsNode = indexes.size > known && row.dictionary === undefined
-    strays.add(line, cells, addsNode && !columns.some((column) => isNode(at(cells, column))))
+    strays.add(line, ends, indexes.size > known && !row.dictionary && !ends.some(isNode))
     hasAttributes ||= cells.length > 2 || dictionary !== '{}'
   }
   if (first === undefined || edges.length === 0)
@@ -121,24 +121,28 @@ function refuseOtherFormats(text: string): void {
 }
 
 function* readRows(text: string): Generator<Row> {
-  let width: number | undefined
+  const [head] = readLines(text)
+  if (head === undefined) return
+  const { cells, delimiter } = splitRow(head)
+  // In a wider table, `1,,5` has an empty cell.
+  const isPlain = TWO_PLAIN_CELLS.test(head.text) || cells.length === 2
   for (const line of readLines(text)) {
-    // In a wider table, `1,,5` has an empty cell.
-    const [, one, other] = ((width ?? 2) === 2 && TWO_PLAIN_CELLS.exec(line.text)) || []
-    const row: Row = one && other ? { line, cells: [one, other], delimiter: ' ' } : splitRow(line)
-    width ??= row.cells.length
-    yield row
+    const [, one, other] = (isPlain && TWO_PLAIN_CELLS.exec(line.text)) || []
+    yield one && other ? { line, cells: [one, other], delimiter: ' ' } : splitRow(line, delimiter)
   }
 }
 
-function splitRow(line: Line): Row {
+/** @param usual the delimiter of the first line, beside which the others are text */
+function splitRow(line: Line, usual: Delimiter = ' '): Row {
   const [, text = '', dictionary] =
     /^(.*?)(?:[\s,;]"?(\{.*\})"?)?$/s.exec(line.text.trimEnd()) ?? []
   const [, one, other, rest = ''] = TWO_TUPLES.exec(text) ?? []
   if (one && other)
     return { line, cells: [one, other, ...(rest.match(/\S+/g) ?? [])], delimiter: ' ', dictionary }
   const unquoted = text.trim().replaceAll(/"[^"]*"/g, '')
-  const delimiter = (['\t', ';', ','] as const).find((each) => unquoted.includes(each)) ?? ' '
+  const delimiter =
+    ([usual, '\t', ';', ','] as const).find((each) => each !== ' ' && unquoted.includes(each)) ??
+    ' '
   const cells = splitCells(delimiter === ' ' ? text.replace(/\s#[^"]*$/, '') : text, delimiter)
   if (cells === undefined) throw refuseLine(line, 'a quote is not closed')
   return { line, cells: cells.slice(0, cells.findLastIndex(Boolean) + 1), delimiter, dictionary }

@@ -3,8 +3,8 @@ import { at } from '../../../src/base/assert.js'
 import { formatCount } from '../../../src/base/quantity.js'
 import type { LinkOverride } from '../../engine/links.js'
 import type { PlannedNode } from '../../engine/scenario.js'
-import { describeRenaming, NOT_MEASURED, refuseLine, toDistinctNames } from './lines.js'
-import { parseMatrixTable, type MatrixRow } from './matrix-table.js'
+import { describeRenaming, refuseLine, toDistinctNames } from './lines.js'
+import { NOT_MEASURED, parseMatrixTable, type MatrixRow } from './matrix-table.js'
 
 export const MAX_MATRIX_FILE_BYTES = 4 * 1024 * 1024
 export const MAX_LATENCY_MS = 60_000

@@ -13,8 +13,6 @@ export interface Line {
 export type Delimiter = ',' | '\t' | ';' | ' '
 
 export const NUMBER = /^[+-]?(?:\d+[.,]?\d*|\.\d+)(?:e[+-]?\d+)?$/i
-/** What data sets write for a value that was not measured. */
-export const NOT_MEASURED = /^(?:-|#?N\/?A|NaN)$/i
 
 /** A comment, a row without values, or the line in which a spreadsheet names its delimiter. */
 const SKIPPED_LINE = /^\s*[#%]|^[\s,;]*$|^sep=.$/

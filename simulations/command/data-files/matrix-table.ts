@@ -1,15 +1,7 @@
 /** Finds the names and the cells of a square table of times, however it was saved. */
 import { at } from '../../../src/base/assert.js'
 import { formatCount } from '../../../src/base/quantity.js'
-import {
-  NOT_MEASURED,
-  readLines,
-  refuseLine,
-  splitCells,
-  toName,
-  type Delimiter,
-  type Line,
-} from './lines.js'
+import { readLines, refuseLine, splitCells, toName, type Delimiter, type Line } from './lines.js'
 
 export interface MatrixRow {
   readonly line: Line
@@ -22,6 +14,9 @@ export interface MatrixTable {
   /** Without names, and in the order of the columns. */
   readonly rows: readonly MatrixRow[]
 }
+
+/** What data sets write for a time that was not measured. */
+export const NOT_MEASURED = /^(?:-|#?N\/?A|NaN)$/i
 
 const DELIMITERS: readonly Delimiter[] = [',', '\t', ';', ' ']
 const ACCEPTED_FORM =

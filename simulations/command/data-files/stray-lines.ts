@@ -1,5 +1,5 @@
 /** Finds a line of units, totals or missing values among the edges, which would add false nodes. */
-import { NOT_MEASURED, NUMBER, refuseLine, type Line } from './lines.js'
+import { NUMBER, refuseLine, type Line } from './lines.js'
 
 /** A column with more distinct words mixes words and numbers by design, as hexadecimal IDs do. */
 const MAX_STRAY_WORDS = 3
@@ -18,44 +18,44 @@ interface Column {
 }
 
 export class StrayLines {
-  private readonly nodeColumns: readonly number[]
-  private readonly columns: Column[] = []
+  private readonly columns: Column[] = [] // one for each end of an edge
   private lineCount = 0
-  /** Set while the last line is labelled as a total. */
+  /** The first line, while it is a loop at a word that no other line has. */
+  private units: Stray | undefined
+  /** The last line, if it is labelled as a total. */
   private total: Stray | undefined
 
-  constructor(nodeColumns: readonly number[]) {
-    this.nodeColumns = nodeColumns
-  }
-
-  /** @param addsNode whether the line adds a node for which nothing else vouches */
-  add(line: Line, cells: readonly string[], addsNode: boolean): void {
+  /** @param isDoubtful whether the line adds a node, and nothing shows that it is an edge */
+  add(line: Line, ends: readonly string[], isDoubtful: boolean): void {
     this.lineCount++
     this.total = undefined
-    for (const [index, word] of cells.entries()) {
+    if (this.units !== undefined && ends.includes(this.units.word)) this.units = undefined
+    for (const [index, word] of ends.entries()) {
       const column = (this.columns[index] ??= { numbers: 0, words: new Set() })
-      const isNode = this.nodeColumns.includes(index)
-      if (NUMBER.test(word)) column.numbers++
-      else if (isNode || (word !== '' && !NOT_MEASURED.test(word))) {
-        if (column.words.size <= MAX_STRAY_WORDS) column.words.add(word)
-        if (addsNode) column.first ??= { line, word }
-        if (addsNode && isNode && TOTAL.test(word)) this.total = { line, word }
+      if (NUMBER.test(word)) {
+        column.numbers++
+        continue
       }
+      if (column.words.size <= MAX_STRAY_WORDS) column.words.add(word)
+      if (!isDoubtful) continue
+      column.first ??= { line, word }
+      if (this.lineCount === 1 && ends[0] === ends[1]) this.units = { line, word }
+      if (TOTAL.test(word)) this.total = { line, word }
     }
   }
 
-  /** @throws {TypeError} if a line has a rare word in a column of numbers, or the last is a total */
+  /** @throws {TypeError} for such a line, or one with a rare word in a column of numbers */
   refuseAny(): void {
-    const stray =
-      this.columns.find(
-        ({ numbers, words, first }) =>
-          first !== undefined && numbers > this.lineCount / 2 && words.size <= MAX_STRAY_WORDS,
-      )?.first ?? this.total
+    const amongNumbers = this.columns.find(
+      ({ numbers, words, first }) =>
+        first !== undefined && numbers > this.lineCount / 2 && words.size <= MAX_STRAY_WORDS,
+    )
+    const stray = this.units ?? amongNumbers?.first ?? this.total
     if (stray === undefined) return
     throw refuseLine(
       stray.line,
       `${stray.word} may be a unit, a total or a missing value. Begin such a line with #. ` +
-        'If it is an edge, write a number there, or list all nodes in the scenario',
+        'If it is a node, list all nodes in the scenario',
     )
   }
 }

@@ -4,6 +4,9 @@ import { parseGraph } from '../../../simulations/command/data-files/graph-nodes.
 import { parseLatencyMatrix } from '../../../simulations/command/data-files/latency-matrix.js'
 import { Random } from '../../../src/base/random.js'
 
+const listNumbers = (notes: readonly string[]): string =>
+  notes.join().match(/\d+/g)?.join(' ') ?? ''
+
 describe('a file of edges', () => {
   function read(text: string, given?: Parameters<typeof parseGraph>[1]): string {
     const { names, edges } = parseGraph(text, given)
@@ -67,7 +70,9 @@ describe('a file of edges', () => {
     ['1\t\t2\n2 \t3', undefined, '1 2 3: 1~2 2~3'],
     ['1 2\n2 3\n3 t', ['1', '2', '3', 't'], '1 2 3 t: 1~2 2~3 3~t'],
     ['1 2 {}\n2 3 {}\n3 Total {}', undefined, '1 2 3 Total: 1~2 2~3 3~Total'],
-    ['a,b,1\nb,c,2\nc,d,NA', undefined, 'a b c d: a~b b~c c~d'],
+    ['a,b,1\nb,c,2\nc,d,inf', undefined, 'a b c d: a~b b~c c~d'],
+    ['a a\na b', undefined, 'a b: a~b'],
+    ['from,to,tags\nAnn,Bob,work;sport', undefined, 'Ann Bob: Ann~Bob'],
     ['a b\nb sum\nb c', undefined, 'a b c sum: a~b b~c b~sum'],
   ])('%j with the nodes %j is %s', (text, given, expected) => {
     expect(read(text, given)).toBe(expected)
@@ -75,6 +80,10 @@ describe('a file of edges', () => {
 
   test.each<[string, RegExp]>([
     ['# nothing', /no edges/],
+    ['source,target', /no edges/],
+    ['1 1 0\n1 1 1\n0 1 1', /^line 1/],
+    ['1 2 3 {}', /^line 1/],
+    ['source,target\nLee, Ann,Bob', /^line 2/],
     ['1 2 3 4\n2 3\n3', /^line 2/],
     ['0 1 1\n1 0 0\n1 0 0', /^line 1/],
     [',a,b,c\na,0,2,3\nb,2,0,0\nc,3,0,0', /^line 1/],
@@ -105,6 +114,13 @@ describe('a file of edges', () => {
     ['(1, 2)\n(2, 3)', 1],
   ])('%j is refused at line %d, which would add a node', (text, line) => {
     expect(() => read(text)).toThrow(new RegExp(`^line ${line} `))
+  })
+
+  test('is described by its nodes, edges and components, and by what was dropped or renamed', () => {
+    const describeFile = (text: string) => parseGraph(text, undefined).notes
+    expect(listNumbers(describeFile('1 2\n2 3\n4 5\n6 7\n2 1'))).toBe('7 4 3 3 2 2 1')
+    expect([describeFile('1 2').length, describeFile('1 2 0.5').length]).toEqual([1, 2])
+    expect(describeFile('New York,Bonn').join()).toContain('New-York')
   })
 
   test('may have many words among its numbers', () => {
@@ -165,6 +181,11 @@ describe('a matrix', () => {
       [3, expected],
       [expected, undefined],
     ])
+  })
+
+  test('is described by its sites, its missing cells, those filled, and its links of 0 ms', () => {
+    const { notes } = parseLatencyMatrix(',a,b,c,d\na,,0,7,7\nb,0,,7,7\nc,7,NA,,\nd,0,7,,', false)
+    expect(listNumbers(notes)).toBe('4 4 2 0 1')
   })
 
   test.each([
