@@ -36,7 +36,7 @@ export function listUnreachableWarnings(
     const apart = missed.filter((name) => components.get(name) !== components.get(about))
     if (apart.length === 0) continue
     const message =
-      `The graph is not connected: no path leads from ${about} to ${formatCount(apart.length, 'node')} (${formatList(apart)}). ` +
+      `The graph is not connected: ${formatCount(apart.length, 'node')} (${formatList(apart)}) cannot be reached from the node ${about}. ` +
       'So no protocol can finish along its edges, and the coverage counts those nodes as missed.'
     return [{ code: 'graph.disconnected', message }]
   }

@@ -278,11 +278,11 @@ export function formatMeanCells(
   unit: MeasureUnit,
 ): string[] {
   if (distribution === undefined) return ['-', '-']
+  const { least, most, mean, meanHigh } = distribution
+  // The mean of equal values can differ from them by a rounding error.
   const margin =
-    distribution.meanHigh === null
-      ? '-'
-      : `± ${formatMeasureValue(distribution.meanHigh - distribution.mean, unit)}`
-  return [formatMeasureValue(distribution.mean, unit), margin]
+    meanHigh === null ? '-' : `± ${formatMeasureValue(least === most ? 0 : meanHigh - mean, unit)}`
+  return [formatMeasureValue(mean, unit), margin]
 }
 
 /** The values and the protocol that distinguish a group from the others. */
