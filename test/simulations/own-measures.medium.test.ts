@@ -224,6 +224,7 @@ describe('the memory estimate', () => {
       { kind: 'cut', from: all, to: tenth, span },
       { kind: 'lossy', nodes: tenth, way: 'out', share: 0.8, span },
       { kind: 'link', from: tenth, link: slow, span },
+      { kind: 'lag', from: tenth, to: all, by: 2000, span },
       { kind: 'restart', nodes: all, disk: 'kept' },
     ]
     const mild: Fault[] = [

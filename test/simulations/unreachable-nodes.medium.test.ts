@@ -66,6 +66,15 @@ test('an update that is on its way outlives its publisher', () => {
   expect(summary['factCoverage']).toBe(100)
 })
 
+test('an update in the backlog of a slow node outlives its publisher', () => {
+  const steps: FaultStep[] = [
+    { at: 0, fault: { kind: 'slow', nodes: ['n2'], perInput: 5000, span: 2500 } },
+    { at: 2000, fault: { kind: 'crash', nodes: ['n1'] } },
+  ]
+  const { summary } = run(create(2, [[0, 1]], steps), 'push-pull', ['fact'])
+  expect(summary['factCoverage']).toBe(100)
+})
+
 test.each(EPIDEMIC_MODES)('%s stops before an island, which is blamed on the graph', (mode) => {
   const scenario = create(5, [
     [0, 1],

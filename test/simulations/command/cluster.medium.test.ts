@@ -6,7 +6,9 @@ import { join } from 'node:path'
 import * as v from 'valibot'
 import { parse } from 'yaml'
 import { modelCluster } from '../../../simulations/command/cluster/model.js'
+import { formatTradeOff } from '../../../simulations/command/cluster/trade-off.js'
 import { parseGossipScenario } from '../../../simulations/command/gossip-file.js'
+import { GroupTally } from '../../../simulations/command/sweep/tally.js'
 import { World, type WorldOptions } from '../../../simulations/engine/world.js'
 import { SETTINGS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
@@ -164,6 +166,21 @@ test('the settings are those of most agents, and the others are named', async ()
   expect(readFileSync(join(folder, 'a.yaml'), 'utf8')).toMatch(/Assumed[^{]*\bn1\b[^{]*\nname:/)
 })
 
+test('a member that is down is left out', async () => {
+  const world = startCluster()
+  world.crash(world.host('n3'))
+  world.run(10_000)
+  await murmur('simulate cluster --dry-run --save a.yaml')
+  expect(readSaved('a.yaml')).toHaveProperty('nodes.length', DATACENTERS.length - 1)
+})
+
+test('the table has the least and the median time to the first down', () => {
+  const tally = new GroupTally('murmur', {})
+  for (const deadHostFirstMs of [100, 200, 900]) tally.add({ deadHostFirstMs })
+  const [, row] = formatTradeOff([tally.group], {}, new FakeContext())
+  expect(row?.match(/\d+/g)).toEqual(['100', '200'])
+})
+
 test('any names give a valid scenario, and --nodes keeps the proportions', () => {
   const members = ['a b', 'a:b', 'a b', 'é', 'é', 'é'].map((dc, i) => {
     return { name: 'my host', dc, rack: '#1', isSelf: i === 0, roundTrip: 0.01 }
@@ -182,6 +199,9 @@ test('any names give a valid scenario, and --nodes keeps the proportions', () =>
   }
   expect(countByDc(undefined)).toEqual([2, 1, 3])
   expect(countByDc(600)).toEqual([200, 100, 300])
+  expect(() => modelCluster({ ...survey, members: members.slice(0, 1) }, undefined)).toThrow(
+    '--nodes',
+  )
   const unmeasured = members.map((member) => ({ ...member, roundTrip: null }))
   expect(() => modelCluster({ ...survey, members: unmeasured }, undefined)).toThrow('a_b')
 })

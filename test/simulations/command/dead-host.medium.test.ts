@@ -4,10 +4,14 @@ import * as v from 'valibot'
 import {
   computeExcludedRate,
   describeRunBound,
+  describeSweepBound,
 } from '../../../simulations/command/false-alarm-bound.js'
 import { simulate, sweep } from '../../../simulations/command/library/simulate.js'
 import type { ScenarioName } from '../../../simulations/command/library/types.js'
+import { shortenToScope } from '../../../simulations/command/memory.js'
+import { GroupTally } from '../../../simulations/command/sweep/tally.js'
 import { namedScenarios } from '../../../simulations/scenarios/built-in/catalogue.js'
+import { createNodes, createScenario } from '../../../simulations/scenarios/built-in/cluster.js'
 import { runCli } from '../../../src/cli/run.js'
 import { FakeContext } from '../../cli/fake-context.js'
 
@@ -17,6 +21,8 @@ const OPTIONS: Readonly<Record<string, Record<string, number>>> = {
   stall: { stalled: 1, stop: 3000, run: 10_000, span: 60_000 },
   noise: { span: 10_000 },
 }
+
+const CRASH = { kind: 'crash', nodes: ['n2'] } as const
 
 const offering = namedScenarios.filter(({ settings }) => settings.includes('phiThreshold'))
 
@@ -70,6 +76,34 @@ describe('the second run', () => {
     expect(measures.deadHostLastMs).toBeGreaterThan(60_000)
   })
 
+  test('of a file outlasts the acceptable pause', async () => {
+    const { measures } = await simulate({
+      scenario: {
+        ...scenario('crash', true),
+        nodes: 2,
+        recoveryPhase: 0,
+        steps: [{ at: 0, fault: CRASH }],
+      },
+      settings: { phiAcceptablePause: 60_000 },
+      measures: ['deadHostLastMs'],
+    })
+    expect(measures.deadHostLastMs).toBeGreaterThan(60_000)
+  })
+
+  test('of a file gets overtime for a patient detector', async () => {
+    const { measures } = await simulate({
+      scenario: { ...scenario('crash', true), recoveryPhase: 0 },
+      settings: { phiAcceptablePause: 0, crashTimeout: 5000 },
+    })
+    expect(measures).toMatchObject({ detectionCoverage: 100, deadHostCoverage: 100 })
+  })
+
+  test('counts in the estimate of memory', () => {
+    const phases = { steps: [{ at: 9000, fault: CRASH }], faultPhase: 9000, recoveryPhase: 9000 }
+    const planned = createScenario('crash', { nodes: createNodes(2), ...phases })
+    expect(shortenToScope(planned, ['deadHost']).duration).toBeGreaterThan(9000)
+  })
+
   test('is skipped if no requested measure needs it', async () => {
     const run = (measure: 'detectionLastMs' | 'deadHostLastMs') =>
       simulate({ scenario: 'detection', options: { nodes: 5 }, measures: [measure] })
@@ -119,4 +153,24 @@ test('no false alarm in an hour excludes three an hour, and any false alarm has 
     .match(/\d+/g)
   expect(numbers).toEqual(['90', '120', '95', '17'])
   expect(describeRunBound({ ...summary, falseAlarms: 1 })).toEqual([])
+})
+
+test('the bound of a sweep is the weakest of the rows without a false alarm', () => {
+  const group = (falseAlarms: number, simulatedMs: number) => {
+    const tally = new GroupTally('murmur', {})
+    for (let run = 0; run < 2; run++) tally.add({ falseAlarms, simulatedMs })
+    return tally.group
+  }
+  const [bound] = describeSweepBound([group(0, 45_000), group(0, 90_000), group(1, 1000)])
+  expect(bound?.match(/\d+/g)).toEqual(['90', '0', '120', '95', '0'])
+})
+
+test.each([
+  ['--seed 1', /\b20\b\D+540\b/],
+  ['--seeds 1-2', /\b40\b\D+270\b/],
+])('the output of %s has the simulated time and its bound', async (seeds, bound) => {
+  const context = new FakeContext()
+  const line = `simulate detection --nodes 3 --duration 20s --compare none ${seeds}`
+  await runCli(line.split(' '), context)
+  expect(context.out.text).toMatch(bound)
 })

@@ -45,6 +45,12 @@ test('a restart brings back the nodes that a draw has stopped', () => {
   expect(restarted).toEqual(crashed)
 })
 
+test('a draw takes no node that is not running', () => {
+  const nodes = [{ name: 'a' }, { name: 'b', startAt: null }]
+  const steps = [{ at: 0, fault: { kind: 'crash', nodes: 2 } }]
+  expect(parseGossipScenario({ nodes, steps }, 'drawn').kind).toBe('invalid')
+})
+
 test.each([
   { kind: 'crash', nodes: '100%' },
   { kind: 'crash', nodes: 20 },

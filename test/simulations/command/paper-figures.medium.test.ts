@@ -3,6 +3,8 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from '@jest/globals'
+import type { Chart } from '../../../simulations/command/report/drawing.js'
+import { applyFigureOptions } from '../../../simulations/command/report/figure-options.js'
 import { drawGraph } from '../../../simulations/command/report/graph-layout.js'
 import { createValueAxis } from '../../../simulations/command/report/value-axis.js'
 import { createNodes, createScenario } from '../../../simulations/scenarios/built-in/cluster.js'
@@ -67,6 +69,12 @@ test.each([
   const [group = ''] = /<g[^>]*"y-axis tick label".*?<\/g>/s.exec(svg) ?? []
   const ticks = [...group.matchAll(/>(-?\d+)</g)].map(([, tick]) => tick)
   expect([`${ticks[0]},${ticks.at(-1)}`, svg.includes('<clipPath')]).toEqual([range, isClipped])
+})
+
+test('a range from 0 makes a logarithmic axis linear', () => {
+  const chart = { label: '', area: 100, y: { type: 'log' }, marks: [] } satisfies Chart
+  const types = [0, 1].map((min) => applyFigureOptions(chart, { yRange: [min, 9] }).chart.y?.type)
+  expect(types).toEqual(['linear', 'log'])
 })
 
 test.each(['5', '5,5', ',5', '1,2,3', '0,Infinity'])('the range %s is refused', async (range) => {
