@@ -16,7 +16,7 @@ const YEAR_MS = 365 * 86_400_000
 const replicationFactor = integerInRange(1, 16)
 const dc = v.exactOptional(name)
 const setting = v.pipe(
-  name,
+  v.string('must be a name'),
   v.check(
     (text): boolean => !isDetectorSetting(text),
     'cannot be set, because the checks of a ring assume the default failure detector. Simulate it in a gossip scenario',
@@ -47,7 +47,7 @@ const requests = [
   v.strictObject({ kind: v.literal('raise floor') }),
   v.strictObject({
     kind: v.literal('configure'),
-    name: setting,
+    name: v.pipe(name, setting),
     value: v.string('must be a string'),
   }),
 ] as const

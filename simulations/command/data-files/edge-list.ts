@@ -127,7 +127,7 @@ function* readRows(text: string): Generator<Row> {
   // In a wider table, `1,,5` has an empty cell.
   const isPlain = TWO_PLAIN_CELLS.test(head.text) || cells.length === 2
   for (const line of readLines(text)) {
-    const [, one, other] = (isPlain && TWO_PLAIN_CELLS.exec(line.text)) || []
+    const [, one, other] = (isPlain ? TWO_PLAIN_CELLS.exec(line.text) : null) ?? []
     yield one && other ? { line, cells: [one, other], delimiter: ' ' } : splitRow(line, delimiter)
   }
 }

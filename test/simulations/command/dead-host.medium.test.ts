@@ -22,7 +22,7 @@ const OPTIONS: Readonly<Record<string, Record<string, number>>> = {
   noise: { span: 10_000 },
 }
 
-const CRASH = { kind: 'crash', nodes: ['n2'] } as const
+const CRASH = { kind: 'crash' as const, nodes: ['n2'] }
 
 const offering = namedScenarios.filter(({ settings }) => settings.includes('phiThreshold'))
 
