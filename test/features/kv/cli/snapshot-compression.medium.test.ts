@@ -65,6 +65,14 @@ test.each(Object.entries(VALUES))(
   },
 )
 
+test.each([3000, 6000, 12_000, 22_000])(
+  'so do values that hold the same %i encrypted bytes twice',
+  async (bytes) => {
+    const createValue: CreateValue = (random) => createNoise(random, bytes).repeat(2)
+    await expectSmallBlock(createLines(createValue, 4 * BLOCK_BYTES, Random.from(1)))
+  },
+)
+
 test('encrypted values are not searched for repeats, and ordinary ones only briefly', async () => {
   const choose = (createValue: CreateValue) =>
     chooseCompression(createLines(createValue, BLOCK_BYTES, Random.from(1)))

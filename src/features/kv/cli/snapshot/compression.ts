@@ -5,8 +5,11 @@
 import { promisify } from 'node:util'
 import { constants, gzip, type ZlibOptions } from 'node:zlib'
 
-/** The slices are spread over the block, because it may hold several kinds of rows. */
-const SAMPLE = { slices: 16, sliceBytes: 4096 }
+/**
+ * The slices are spread over the block, because it may hold several kinds of rows. The first is twice
+ * gzip's window, so that it shows the most distant repeats too.
+ */
+const SAMPLE = { slices: 16, sliceBytes: 4096, firstSliceBytes: 64 * 1024 }
 /** A search must save this share of the size. */
 const MIN_SEARCH_GAIN = 0.05
 /** Text that shrinks further than this has long repeats, of which a short search misses many. */
@@ -29,8 +32,8 @@ export async function chooseCompression(text: Uint8Array): Promise<ZlibOptions> 
 
 function takeSample(text: Uint8Array): Buffer {
   const step = Math.max(Math.ceil(text.length / SAMPLE.slices), SAMPLE.sliceBytes)
-  const slices: Uint8Array[] = []
-  for (let from = 0; from < text.length; from += step)
+  const slices = [text.subarray(0, SAMPLE.firstSliceBytes)]
+  for (let from = Math.max(step, SAMPLE.firstSliceBytes); from < text.length; from += step)
     slices.push(text.subarray(from, from + SAMPLE.sliceBytes))
   return Buffer.concat(slices)
 }
