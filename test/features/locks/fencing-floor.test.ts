@@ -1,10 +1,13 @@
 /** Tests when `POST /v1/fencing-floor` confirms a floor. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
-import { createFencingFloorHandlers } from '../../../src/features/locks/agent/fencing-floor.js'
+import { createFencingFloorHandlers, fetchHighestToken } from '../../../src/features/locks/agent/fencing-floor.js'
+import { AgentLocks } from '../../../src/features/locks/agent/locks.js'
 import { toClockBallot } from '../../../src/locks/clock-ballot.js'
 import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
 import { bootstrapCluster, getRingRecord } from '../../cluster/simulated/ring-helpers.js'
+import { fourNodeRing, withLockVoters } from '../../cluster/views.js'
+import { FakeVoters } from './fake-voters.js'
 
 const TIME = Date.UTC(2026, 2, 1)
 
@@ -30,4 +33,14 @@ test('the fencing floor is confirmed only once a majority of the lock voters has
   expect(response).toMatchObject({ status: 200, body: { floor: toClockBallot(TIME) } })
   expect(getLocks()).toMatchObject({ floor: TIME, before: [] })
   expect([...seen]).toEqual([hosts.length, 0])
+})
+
+test('the highest token is at least the floor, even if no voter responds', async () => {
+  const { record } = withLockVoters(fourNodeRing)
+  const voters = assertDefined(record.locks ?? undefined, 'lock voters')
+  const host = Object.assign(new FakeVoters(), {
+    record: () => ({ ...record, locks: { ...voters, floor: TIME } }),
+    command: () => ({ why: 'no voter' }),
+  })
+  expect(await fetchHighestToken(new AgentLocks(host))).toBe(toClockBallot(TIME))
 })

@@ -178,7 +178,7 @@ test("a restore waits for clocks that are slightly behind the snapshot's time, a
 
 const MONTH_MS = 30 * 86_400_000
 
-test.each([500, MONTH_MS])(
+test.each([500, 5000, MONTH_MS])(
   'a restore exceeds the tokens of a ring that was %i ms ahead, also those after its snapshot',
   async (leadMs) => {
     const agent = await startRing()
@@ -216,16 +216,6 @@ test('a restore exceeds the tokens of a fast ring, even if its own clocks are an
   expect((await agent.lock('nightly')).token).toBeGreaterThan(
     toClockBallot(now + MONTH_MS + 3_600_000),
   )
-})
-
-test('a snapshot has the fencing floor of a ring that has granted no lock since', async () => {
-  const agent = await startRing()
-  const above = toClockBallot(Date.now() + MONTH_MS)
-  await callAgent(getUrl(agent), 'POST /v1/fencing-floor', { above })
-  await murmur(agent, ['snapshot', 'save', 'a.snapshot'])
-  const text = gunzipSync(readFileSync(join(folder, 'a.snapshot'))).toString()
-  const header = JSON.parse(text.slice(0, text.indexOf('\n'))) as { fencingToken: number }
-  expect(header.fencingToken).toBeGreaterThanOrEqual(above)
 })
 
 test('a header cannot use up the fencing tokens', async () => {

@@ -122,6 +122,9 @@ test('a ring member that restarts with an old key and no seeds reports key.unkno
   const listFindings = (): string[] =>
     collectSelfReportedFindings(restarted.node.view(restarted.now())).map(({ code }) => code)
   await until(() => listFindings().includes('key.unknown'))
+  // Only an application host takes its own key for the outdated one.
+  const findings = collectSelfReportedFindings(restarted.node.view(restarted.now()))
+  expect(findings.filter(({ evidence }) => 'outdated' in evidence)).toEqual([])
 })
 
 test('a bootstrapping node does not wait for hung seed resolution once a seed accepts its key', async () => {
