@@ -1,11 +1,12 @@
 import { expect, test } from '@jest/globals'
+import { at } from '../../src/base/assert.js'
 import { readReasons } from '../../src/cluster/record/record-reasons.js'
 import { fourNodeRing } from './views.js'
 
 test.each(['app.password set to hunter2', 'app.password is set to first line\nhunter2'])(
   'the stored sentence %j is shown without its value',
   (stored) => {
-    const [{ text = '' } = {}] = readReasons({ ...fourNodeRing.record, why: [stored] })
+    const { text } = at(readReasons({ ...fourNodeRing.record, why: [stored] }), 0)
     expect([text.includes('app.password'), text.includes('hunter2')]).toEqual([true, false])
   },
 )

@@ -1,7 +1,10 @@
 /** Tests when `POST /v1/fencing-floor` confirms a floor. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
-import { createFencingFloorHandlers, fetchHighestToken } from '../../../src/features/locks/agent/fencing-floor.js'
+import {
+  createFencingFloorHandlers,
+  fetchHighestToken,
+} from '../../../src/features/locks/agent/fencing-floor.js'
 import { AgentLocks } from '../../../src/features/locks/agent/locks.js'
 import { toClockBallot } from '../../../src/locks/clock-ballot.js'
 import { createVirtualAgentSources } from '../../agent/virtual-agent.js'

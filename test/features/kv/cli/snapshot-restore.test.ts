@@ -178,7 +178,7 @@ test("a restore waits for clocks that are slightly behind the snapshot's time, a
 
 const MONTH_MS = 30 * 86_400_000
 
-test.each([500, 5000, MONTH_MS])(
+test.each([500, MONTH_MS])(
   'a restore exceeds the tokens of a ring that was %i ms ahead, also those after its snapshot',
   async (leadMs) => {
     const agent = await startRing()

@@ -135,3 +135,34 @@ describe('the time slicer', () => {
     expect(time.now() - startedAt).toBe(20)
   })
 })
+
+describe('after pauses have taken it to its lowest rate, the rate limiter', () => {
+  /** At the full rate, each batch takes a millisecond. */
+  async function slowDown() {
+    const time = new ManualClock()
+    const clients = { requestsPerMs: 2 }
+    const limiter = new AdaptiveRateLimiter(100_000_000, time, () => clients.requestsPerMs)
+    const send = async (batches: number): Promise<number> => {
+      const startedAt = time.now()
+      for (let i = 0; i < batches; i++) await limiter.acquire(100_000)
+      return time.now() - startedAt
+    }
+    time.wakeDelayMs = 20
+    await send(10)
+    time.wakeDelayMs = 0
+    return { clients, send }
+  }
+
+  test('does not recover faster because its timers are short', async () => {
+    const { send } = await slowDown()
+    await send(35)
+    expect(await send(10)).toBeGreaterThan(15)
+  })
+
+  test('has its full rate as soon as the clients are gone', async () => {
+    const { clients, send } = await slowDown()
+    clients.requestsPerMs = 0
+    await send(3)
+    expect(await send(10)).toBeCloseTo(10, 0)
+  })
+})

@@ -141,3 +141,17 @@ test('repair ends, and keeps the row, if a replica is too old to report its wate
   cluster.gossip.publish(cluster.getNode('n2').hostId, BUILD_METADATA_KEY, build)
   expect(await repairAndRead(cluster)).toBe('0.80')
 })
+
+test('a replica whose watermark a round resets is not stale in that round', async () => {
+  const cluster = await startWithTie(2)
+  const setAll = async (time: number): Promise<void> => {
+    for (const name of cluster.names) await setWatermarks(cluster, name, time)
+  }
+  await setAll(0)
+  for (let i = 0; i < 20; i++)
+    await finish(cluster, cluster.storeVersion([i % 2 === 0 ? 'n1' : 'n2'], `k${i}`, 'v'))
+  await setAll(START_TIME)
+  expect(await countSavedRows(cluster)).toBe(21)
+  await repairAndRead(cluster)
+  expect(await countSavedRows(cluster)).toBe(21)
+})
