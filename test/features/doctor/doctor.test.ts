@@ -408,6 +408,17 @@ test.each<DoctorCase>([
     steps: /^mend; mend$/,
   },
   {
+    condition: 'an application host with an outdated ring record',
+    code: 'node.behind',
+    view: createGossipView(...allMembers, createMember('n9', { role: 'application-host' })),
+    ringView: createRingView(fourNodeRing, {
+      peers: [createPeerView('n9', fourNodeRing, { epoch: 1, digest: 'ab' })],
+    }),
+    isCritical: false,
+    evidence: { node: 'n9', epoch: 1, ringEpoch: 2 },
+    steps: /^mend; mend$/,
+  },
+  {
     condition: 'a record that the voters do not confirm',
     code: 'record.doubted',
     view: createGossipView(...allMembers),

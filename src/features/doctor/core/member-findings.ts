@@ -66,12 +66,15 @@ export function checkDownNodes({ view, record, outage }: RingAssessment): Findin
 export function checkLaggingNodes(
   { record, digest }: EncodedRecord,
   { ring, progress }: RingAssessment,
+  members: readonly MemberView[],
 ): HostFinding[] {
   return ring.peers
     .filter((peer) => peer.present && peer.clusterId === ring.clusterId && peer.digest !== digest)
     .filter(({ hostId, epoch }) => epoch < record.epoch && !progress.isNodeCatchingUp(hostId))
     .map(({ hostId, epoch }) => {
-      const evidence = { node: getNodeName(record, hostId), epoch, ringEpoch: record.epoch }
+      // The record names no application host or standby agent.
+      const name = members.find((member) => member.hostId === hostId)?.name
+      const evidence = { node: name ?? getNodeName(record, hostId), epoch, ringEpoch: record.epoch }
       return { ...createFinding('node.behind', evidence), hostId }
     })
 }
