@@ -129,7 +129,8 @@ if [ "$runs" = yes ]; then
   report=$(unset MURMUR_API; cd / && env $variables node "$home/dist/murmur.js" agent --config "$OLDPWD/agent.yaml" --check --strict 2>&1) ||
     fail "not upgraded: $report"
   select_local_api
-  murmur drain --check --wait "$wait" || fail 'not upgraded: the agent cannot be stopped safely'
+  murmur drain --check --wait "$wait" ||
+    fail "not upgraded: the agent cannot be stopped safely. To accept an outage, run 'systemctl stop murmur' on that host first"
   info=$(murmur info --json) || fail 'not upgraded: cannot query the agent for the state of the ring'
   if [ "$(read_field epoch "$info")" = null ]; then has_ring=no; fi
   if is_healthy; then was_healthy=yes; fi
