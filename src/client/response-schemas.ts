@@ -90,6 +90,8 @@ const tags = described(
   'Node metadata whose keys start with `tag.`.',
 )
 
+const nodeBuild = described(v.nullish(build), "The node's software, or null if it is unknown.")
+
 const node = v.looseObject({
   ...locatedNodeFields,
   liveness,
@@ -149,7 +151,7 @@ const node = v.looseObject({
   tags,
   services: nodeServices,
   store,
-  build: described(v.nullish(build), "The node's software, or null if it is unknown."),
+  build: nodeBuild,
   since: described(v.nullish(v.string()), 'When the liveness last changed, if known.'),
   api: described(v.nullish(v.string()), "The address of the node's API, if known."),
 })
@@ -190,7 +192,7 @@ const status = v.looseObject({
   ),
   nodes: described(v.array(node), 'The nodes of the cluster.'),
   applicationHosts: described(
-    v.optional(v.array(v.looseObject({ ...identityFields, tags }))),
+    v.optional(v.array(v.looseObject({ ...identityFields, tags, build: nodeBuild }))),
     'The [application hosts](services.md#add-application-hosts) that run, if there are any.',
   ),
   ownershipBasis: described(

@@ -28,6 +28,7 @@ import {
 } from '../cluster/plan/layout.js'
 import { isLiveMember } from '../gossip/member-status.js'
 import type { BalanceReport } from './balance.js'
+import { findBuild } from './build-info.js'
 import {
   listApplicationHosts,
   listNodeStatuses,
@@ -93,7 +94,8 @@ export interface ClusterStatus {
   readonly waitingFor: readonly Waiting[]
   readonly nodes: readonly NodeStatus[]
   /** The application hosts that run. Absent if there are none. */
-  readonly applicationHosts?: readonly Pick<NodeStatus, 'hostId' | 'name' | 'tags'>[] | undefined
+  readonly applicationHosts?:
+    readonly Pick<NodeStatus, 'hostId' | 'name' | 'tags' | 'build'>[] | undefined
   /** The replication that each node's `ownership` assumes. */
   readonly ownershipBasis?: OwnershipBasis | undefined
   /**
@@ -140,6 +142,7 @@ export function createClusterStatus(
     hostId,
     name,
     tags: decodeTags(facts),
+    build: findBuild({ facts }),
   }))
   const members = new Map(view.members.map((member) => [member.hostId, member]))
   return {

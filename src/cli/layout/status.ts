@@ -75,11 +75,15 @@ export function formatStatusTables(status: ClusterStatus, options: StatusOptions
 
 function formatApplicationHosts(
   { applicationHosts = [] }: ClusterStatus,
-  { hostFilter = () => true }: StatusOptions,
+  { hostFilter = () => true, showVersions }: StatusOptions,
 ): string[] {
-  const names = applicationHosts.filter(hostFilter).map(({ name }) => name)
-  if (names.length === 0) return []
-  return [`Application hosts: ${names.length} (${formatNameList(names)})`]
+  const groups = Map.groupBy(applicationHosts.filter(hostFilter), (host) =>
+    showVersions ? `Application hosts with version ${formatVersion(host)}` : 'Application hosts',
+  )
+  return [...groups].map(
+    ([label, hosts]) =>
+      `${label}: ${hosts.length} (${formatNameList(hosts.map(({ name }) => name))})`,
+  )
 }
 
 /** The sentences below the tables. */
@@ -202,7 +206,7 @@ export function formatNodeTable(nodes: readonly NodeStatus[], options: StatusOpt
 }
 
 /** `0.12.0+3f9a1c2d`; `?` for an agent whose version has not arrived yet. */
-function formatVersion({ build }: NodeStatus): string {
+function formatVersion({ build }: Pick<NodeStatus, 'build'>): string {
   if (build === undefined || build === null) return '?'
   return build.commit === null ? build.version : `${build.version}+${build.commit.slice(0, 8)}`
 }

@@ -1,0 +1,53 @@
+/** Tests that the views show an agent outside the ring that an upgrade has left behind. */
+import { expect, test } from '@jest/globals'
+import { BUILD_METADATA_KEY } from '../../../src/base/metadata-keys.js'
+import { formatStatusFooter } from '../../../src/cli/layout/status.js'
+import { encodeBuild } from '../../../src/cluster/changes/wire/build-metadata.js'
+import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
+import { encodeRecord } from '../../../src/cluster/record/record-codec.js'
+import { diagnose } from '../../../src/features/doctor/core/doctor.js'
+import type { MemberView } from '../../../src/gossip/view.js'
+import { createClusterStatus } from '../../../src/reports/status.js'
+import {
+  createGossipView,
+  createMember,
+  createRingView,
+  fourNodeRing,
+  NOW,
+} from '../../cluster/views.js'
+
+const members = ['n1', 'n2', 'n3', 'n4'].map((name) => createMember(name))
+const upgradable = encodeRecord({ ...fourNodeRing.record, features: BASE_FEATURE_LEVEL })
+
+function createHost(name: string, isOld: boolean, fields: Partial<MemberView> = {}): MemberView {
+  const [version, featureLevel] = isOld
+    ? ['1.0.0', BASE_FEATURE_LEVEL]
+    : ['2.0.0', MAX_FEATURE_LEVEL]
+  const value = encodeBuild({ version, commit: null, featureLevel })
+  const facts = [{ key: BUILD_METADATA_KEY, value, version: 1 }]
+  return createMember(name, { role: 'application-host', gossipOnly: true, facts, ...fields })
+}
+
+test('the doctor advises a higher level only once no older agent runs', () => {
+  const advise = (...hosts: MemberView[]) =>
+    diagnose(createGossipView(...members, ...hosts), createRingView(upgradable ?? null), NOW).find(
+      ({ code }) => code === 'features.unused',
+    )
+  expect(advise(createHost('web1', true), createHost('web2', false))).toMatchObject({
+    evidence: { olderAgents: ['web1'] },
+    steps: [{ do: 'mend' }],
+  })
+  expect(advise(createHost('web1', true, { liveness: 'down' }))).toMatchObject({
+    steps: [{ do: 'run', argv: ['murmur', 'config', 'upgrade'] }],
+  })
+})
+
+test('status --versions has the versions of the application hosts', () => {
+  const hosts = [createHost('web1', true), createHost('web2', false), createHost('web3', false)]
+  const status = createClusterStatus(createGossipView(...members, ...hosts))
+  const lines = formatStatusFooter(status, { showVersions: true })
+  expect(lines.filter((line) => line.includes('web'))).toEqual([
+    expect.stringMatching(/1\.0\.0.*\(web1\)/),
+    expect.stringMatching(/2\.0\.0.*\(web2, web3\)/),
+  ])
+})
