@@ -5,7 +5,7 @@ import { hostIdFor } from '../cluster/fixture.js'
 
 function listAdvisedSettings({ steps }: Finding): unknown[] {
   return steps
-    .flatMap((step) => (step.do === 'mend' && step.parts) || [])
+    .flatMap((step) => (step.do === 'mend' ? (step.parts ?? []) : []))
     .flatMap((part) => (typeof part === 'object' && 'command' in part ? [part.command] : []))
     .flatMap(([group, verb, name]) => (group === 'config' && verb === 'set' ? [name] : []))
 }

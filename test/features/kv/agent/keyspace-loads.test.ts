@@ -9,6 +9,7 @@ import { at } from '../../../../src/base/assert.js'
 import { LOAD_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
 import { Random } from '../../../../src/base/random.js'
 import { countEntryBytes, type Entry } from '../../../../src/base/storage.js'
+import { markGuess, summarizeStreams } from '../../../../src/cli/layout/planned-streams.js'
 import {
   divideLoad,
   encodeLoad,
@@ -139,4 +140,13 @@ test('a size is marked as a guess only if it is an assumed part of a load', () =
   expect(listGuessed(3, 1)).toEqual(['k1', 'k2'])
   expect(listGuessed(2, 0)).toEqual(['k0', 'k1'])
   expect(listGuessed(1, 0)).toEqual([])
+})
+
+test('the table of a dry run shows a guessed size unlike a measured one', () => {
+  const { copies } = previewSecondReplica(createRing(2), 'k0', encodeLoad(5000))
+  const { streams, isTotalGuessed } = summarizeStreams(
+    copies.map((each) => ({ ...each, flows: each.flows.map((flow) => ({ ...flow })) })),
+  )
+  expect([isTotalGuessed, ...streams.map(({ isGuessed }) => isGuessed)]).toEqual([true, true, true])
+  expect(markGuess('5 KiB', true)).not.toBe(markGuess('5 KiB', false))
 })

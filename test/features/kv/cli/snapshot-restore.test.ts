@@ -127,13 +127,13 @@ test("a restore applies the detector's values only after the rows", async () => 
   await murmur(saved, ['kv', 'put', 'shop', 'a', '1'])
   await murmur(saved, ['snapshot', 'save', 'a.snapshot'])
   const agent = await startRing({ kv: true })
-  let rowOnceTuned: Promise<Response> | undefined
-  agent.subscribe(() => {
-    if (agent.node.view(agent.now()).phiThreshold === 2)
-      rowOnceTuned ??= fetch(`${getUrl(agent)}/v1/kv/shop/a`)
+  let rowAtRequest: Promise<Response> | undefined
+  agent.subscribe((each) => {
+    if (each.event === 'ring.intended' && each.details['wish'] === 'configure')
+      rowAtRequest ??= fetch(`${getUrl(agent)}/v1/kv/shop/a`)
   })
   await restore(agent, 'a.snapshot')
-  expect((await rowOnceTuned)?.status).toBe(200)
+  expect(await (await rowAtRequest)?.json()).toMatchObject({ value: '1' })
 })
 
 test('a restore raises the fencing floor only in another ring, also without rows, and names the held locks', async () => {
