@@ -15,9 +15,9 @@ import { hasLeftMarker, readNodeManifest } from '../disk/node-manifest.js'
 import { PRIVATE_FILE_MODE } from '../disk/private-files.js'
 import { openUserDirectory } from '../disk/user-directory.js'
 import { hasErrorCode, usesDefaultBind } from './local-discovery.js'
-import { selectPeers, type LocalIdentity, type Registration } from './local-identity.js'
-import { describeStoredRing } from './neighbours.js'
-import type { Observer } from './obstacle.js'
+import { isNamed, selectPeers, type LocalIdentity, type Registration } from './local-identity.js'
+import { adviseOnLookalike, describeStoredRing, describeStoredRival } from './neighbours.js'
+import type { Observer, Obstacle } from './obstacle.js'
 import { PredecessorWait } from './predecessor.js'
 import { MAX_LOCAL_AGENTS, readRunning } from './registrations.js'
 
@@ -88,7 +88,8 @@ export async function withFreeDataDirectory<T>(
     }
     const observeSeries: Observer = async () => {
       const now = await readSeries({ ...base, dataDir: series[0]?.path ?? base.dataDir }, locked)
-      return now.filter(holdsOwnRing).map(({ path }) => describeStoredRing(path))
+      const rivals = program && series === own ? await findRivals(base, program.identity) : []
+      return [...now.filter(holdsOwnRing).map(({ path }) => describeStoredRing(path)), ...rivals]
     }
     try {
       // A start would bind the next ports, and keep them if the directory became free just then.
@@ -104,6 +105,17 @@ export async function withFreeDataDirectory<T>(
     if (hasWaited) locked.add(chosen.path)
     else await sleep(LOCK_RETRY_DELAY_MS)
   }
+}
+
+/**
+ * Finds the rings beside a script's own series. The list in the user's directory may lack them: it can
+ * be deleted, and 0.12.0 keeps none.
+ */
+async function findRivals(base: Configuration, self: LocalIdentity): Promise<Obstacle[]> {
+  const usual = isNamed(self) ? await readSeries(base, new Set()) : []
+  return usual
+    .filter(({ contents }) => contents === 'ring')
+    .map(({ path }) => describeStoredRival('another script', path, adviseOnLookalike(self, self)))
 }
 
 interface Choice {

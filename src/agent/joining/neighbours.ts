@@ -70,13 +70,17 @@ export function describeStored(self: LocalIdentity, stored: readonly Registratio
     if (areOneApplication(self, other))
       return isLeftBehind ? [] : describeStoredRing(other.dataDir, KEEP_APART)
     if (other.scriptId === self.scriptId || self.dataParent === undefined) return []
-    return createObstacle(
-      'stored-rival',
-      `${other.script} has a ring with the same cluster name in ${other.dataDir}`,
-      adviseOnLookalike(self, other),
-      GIVE_UP_RING,
-    )
+    return describeStoredRival(other.script, other.dataDir, adviseOnLookalike(self, other))
   })
+}
+
+export function describeStoredRival(
+  script: string | undefined,
+  dataDir: string | undefined,
+  advice: MessageText,
+): Obstacle {
+  const what = `${script} has a ring with the same cluster name in ${dataDir}`
+  return createObstacle('stored-rival', what, advice, GIVE_UP_RING)
 }
 
 export function describeStoredRing(
@@ -124,7 +128,7 @@ export function describeDoubt(
     stop both programs${dropRing}, and start them again. A new cluster name needs new data directories.`
 }
 
-function adviseOnLookalike(self: LocalIdentity, lookalike: LocalIdentity): MessageText {
+export function adviseOnLookalike(self: LocalIdentity, lookalike: LocalIdentity): MessageText {
   const place = areInOnePlace(self, lookalike) ? '' : ', one working directory'
   const expect =
     self.ephemeral === lookalike.ephemeral

@@ -11,6 +11,7 @@ import {
   withFreeDataDirectory,
 } from '../../../src/agent/joining/local-directories.js'
 import type { Observer } from '../../../src/agent/joining/obstacle.js'
+import { DEFAULT_CLUSTER_NAME } from '../../../src/gossip/identity.js'
 import type { MessageText } from '../../../src/base/message.js'
 
 const STATES = ['missing', 'ring', 'no ring', 'left', 'other cluster'] as const
@@ -132,6 +133,20 @@ test.each(['data', 'data-for-web'])(
         expect(naming).toEqual(isNamed ? [expect.stringContaining(dataDir)] : [])
       }),
     )
+  },
+)
+
+test.each([
+  { cluster: 'shop', usual: 'ring', facts: ['stored-rival'] },
+  { cluster: 'shop', usual: 'no ring', facts: [] },
+  { cluster: 'shop', usual: 'other cluster', facts: [] },
+  { cluster: DEFAULT_CLUSTER_NAME, usual: 'ring', facts: [] },
+] as const)(
+  'a script of $cluster with its own series, beside an unregistered directory with $usual, has the facts $facts',
+  async ({ cluster, usual, facts }) => {
+    createSeries('data', ['missing', usual])
+    const [dataDir] = createSeries('data-for-web', ['no ring'])
+    expect(await choose({ declared: { cluster } })).toMatchObject({ dataDir, facts })
   },
 )
 
