@@ -198,3 +198,17 @@ test('key IDs wrap around: key 1 is newer than key 255', () => {
     { evidence: { keyId: 255, oldKeyIds: [254] } },
   ])
 })
+
+test.each([
+  ['storing', 'key.unknown', true],
+  ['application-host', 'key.rotation', false],
+] as const)(
+  'a %s node that missed a rotation, and is not down yet, gives %s',
+  (role, code, grave) => {
+    const members = [
+      parseMember('n1: require 2:bbbb'),
+      { ...parseMember('web: require 1:aaaa'), role },
+    ]
+    expect(checkEncryptionRollout({ members })).toMatchObject([{ code, grave }])
+  },
+)

@@ -7,6 +7,7 @@ import { formatList } from '../../../base/format-list.js'
 import { msg, setting, type MessageText } from '../../../base/message.js'
 import { isFailedGossipOnly } from '../../../gossip/gossip-only.js'
 import type { HostId } from '../../../gossip/identity.js'
+import { isApplicationHost } from '../../../gossip/role.js'
 import type { GossipView, MemberView } from '../../../gossip/view.js'
 import type { RecordMember } from '../../../cluster/record/record.js'
 import {
@@ -28,6 +29,7 @@ interface NodeEncryption extends EncryptionState {
   readonly hostId: HostId
   readonly name: string
   readonly isDown: boolean
+  readonly isHost: boolean
   /** Whether the node is known to rotate its keys by itself. Only the diagnosing agent can be. */
   readonly isManaged: boolean
   /**
@@ -74,7 +76,9 @@ export function checkEncryptionRollout(
       .map((member) => describeNode(member, member.self && hasManagedKeyring)),
     ...ring
       .filter(({ hostId }) => !seenHosts.has(hostId))
-      .map(({ hostId, name }) => describeNode({ hostId, name, liveness: 'down', facts: [] })),
+      .map(({ hostId, name }) =>
+        describeNode({ hostId, name, role: 'storing', liveness: 'down', facts: [] }),
+      ),
   ]
   const live = all.filter(({ isDown }) => !isDown)
   if (live.every(({ mode }) => mode === 'off')) return []
@@ -82,12 +86,19 @@ export function checkEncryptionRollout(
 }
 
 function describeNode(
-  member: Pick<MemberView, 'hostId' | 'name' | 'liveness' | 'facts'>,
+  member: Pick<MemberView, 'hostId' | 'name' | 'role' | 'liveness' | 'facts'>,
   isManaged = false,
 ): NodeEncryption {
   const { hostId, name, liveness, facts } = member
   const status = { isDown: liveness === 'down', isUnknown: facts.length === 0 }
-  return { hostId, name, isManaged, ...status, ...findEncryptionState(facts) }
+  return {
+    hostId,
+    name,
+    isManaged,
+    isHost: isApplicationHost(member),
+    ...status,
+    ...findEncryptionState(facts),
+  }
 }
 
 function checkPartialEncryption(
@@ -163,9 +174,9 @@ function checkKeyRotation(
     ...new Set(nodesWithKeys.flatMap(({ keys }) => keys)),
   ])
   if (newest === undefined || older.length === 0) return []
-  return (
-    checkKeyMismatch(nodesWithKeys) ?? [createRotationFinding(newest, older, nodesWithKeys, all)]
-  )
+  // An application host with other keys harms only itself, and reports that itself.
+  const mismatch = checkKeyMismatch(nodesWithKeys.filter(({ isHost }) => !isHost))
+  return mismatch ?? [createRotationFinding(newest, older, nodesWithKeys, all)]
 }
 
 /** Key IDs increase with each key, and wrap around after the maximum. */
