@@ -121,3 +121,15 @@ testInNamespace.each([
     expect(await reach('trial')).toMatchObject({ cluster: 'trial' })
   },
 )
+
+testInNamespace('an agent starts in a working directory that has been deleted', async () => {
+  const flags = ['--cluster', 'orders', '--new', '--data-dir', join(folder, 'first/data')]
+  const { argv, options } = describeCall('trial', ['agent', ...flags])
+  const env = { ...options.env, HOME: join(folder, 'first') }
+  const script = ['-c', 'rmdir "$PWD" && exec nsenter "$@"', 'sh', ...argv]
+  const agent = spawn('sh', script, { ...options, env, stdio: 'ignore' })
+  processes.push(agent)
+  const getCluster = async () => (await reach('first')).cluster
+  await until(async () => agent.exitCode !== null || (await getCluster()) !== undefined)
+  expect(await getCluster()).toBe('orders')
+})

@@ -49,7 +49,8 @@ export async function writeApiFile(
   scope: Scope,
 ): Promise<void> {
   const { pid } = process
-  const directory = process.cwd()
+  const directory = findWorkingDirectory()
+  if (directory === undefined) return
   const startTime = readProcStat(pid)[START_TIME_FIELD]
   const content = `${JSON.stringify({ address, cluster, directory, pid, startTime })}\n`
   if (!ephemeral && dirname(resolve(dataDir)) === directory && isUsualName(basename(dataDir)))
@@ -75,6 +76,15 @@ export function listRunningApis(directory: string): RunningApi[] {
     .map((home) => join(home, USER_FOLDER))
     .flatMap((folder) => listNames(folder).flatMap((name) => readIfRunning(join(folder, name))))
   return [...inDataDirs, ...inHome.filter((api) => isSamePath(api.directory, directory))]
+}
+
+/** Returns undefined if it has been deleted. No command can run there. */
+function findWorkingDirectory(): string | undefined {
+  try {
+    return process.cwd()
+  } catch {
+    return undefined
+  }
 }
 
 function isUsualName(name: string): boolean {
