@@ -54,7 +54,7 @@ test('services --watch reports a service that fails right after the initial list
   )
 })
 
-test('services --watch outlasts an agent that has not synchronized yet', () => {
+test('services --watch lists once the agent has synchronized, which no event announces', () => {
   let events: ServerResponse | undefined
   return withServer(
     ({ url = '' }, response) => {
@@ -62,8 +62,6 @@ test('services --watch outlasts an agent that has not synchronized yet', () => {
       if (events === undefined) return sendJson(response, { services: [web] })
       const error = { code: 'agent.unsynchronized', message: 'Not yet.', next: 'Try again.' }
       response.writeHead(503).end(JSON.stringify({ error }))
-      const data = { time: '2026-03-01T12:00:00.000Z', event: 'service.up', service: 'web' }
-      events.write(`id: 1-1\ndata: ${JSON.stringify(data)}\n\n`)
       events = undefined
     },
     async (api) => {

@@ -27,6 +27,8 @@ import {
   parseServiceSetting,
 } from '../../../agent/configuration/service-setting.js'
 
+const LIST_RETRY_MS = 1000
+
 /**
  * Lists the service instances of all agents, optionally filtered by name. With `watch`, then prints
  * changes until Ctrl-C.
@@ -55,24 +57,30 @@ export async function listServices(
   }
   if (options.watch !== true) return list()
   const path = '/v1/events?types=service.*'
-  let isListed = false
-  let hasWarned = false
-  const tolerateUnsynchronized = (error: unknown): false => {
+  let hasOpened = false
+  let retry: NodeJS.Timeout | undefined
+  const tolerateUnsynchronized = (error: unknown): void => {
     if (!(error instanceof CommandFailure) || error.code !== 'agent.unsynchronized') throw error
-    if (!hasWarned) context.err.write('Waiting for the agent to synchronize with a peer.\n')
-    hasWarned = true
-    return false
+    context.err.write('Waiting for the agent to synchronize with a peer.\n')
+    // No event announces that. The stream reports an agent that has become unreachable.
+    retry = setTimeout(() => void list().catch(() => retry?.refresh()), LIST_RETRY_MS)
   }
   const events = followUntilStopped(context, { url, path, includeEmptyEvents: true })
-  for await (const { data } of events) {
-    // List only once the stream is open, so that no change falls between the listing and the
-    // stream.
-    isListed ||= await list().then(() => true, tolerateUnsynchronized)
-    if (data === '') continue
-    const event = parseDisplayEvent(data)
-    if (event === undefined) context.err.write(MISSED_EVENTS_WARNING)
-    else if (name === undefined || String(event['service']).toLowerCase() === name.toLowerCase())
-      printLine(context.out, options.json ? data : formatEventLine(event, createColours(context)))
+  try {
+    for await (const { data } of events) {
+      // List only once the stream is open, so that no change falls between the listing and the
+      // stream.
+      if (!hasOpened) await list().catch(tolerateUnsynchronized)
+      hasOpened = true
+      if (data === '') continue
+      const event = parseDisplayEvent(data)
+      if (event === undefined) context.err.write(MISSED_EVENTS_WARNING)
+      else if (name === undefined || String(event['service']).toLowerCase() === name.toLowerCase())
+        printLine(context.out, options.json ? data : formatEventLine(event, createColours(context)))
+    }
+  } finally {
+    clearTimeout(retry)
+    retry = undefined
   }
 }
 
