@@ -39,6 +39,13 @@ import { createCommandStep } from '../../cluster/plan/step.js'
 
 export type ParsedChangeBody = v.InferOutput<typeof requestSchemas.change>
 
+/** Why this agent does not submit a change that the planner would accept. */
+export interface Refusal {
+  readonly why: string
+  readonly reason: { readonly code: string }
+  readonly steps: readonly AdvisedStep[]
+}
+
 export function rejectChange(message: string, next: string | readonly AdvisedStep[]): HttpResponse {
   return errorResponse(409, 'change.refused', message, next)
 }
