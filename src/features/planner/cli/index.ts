@@ -106,7 +106,7 @@ function defineChangeCommand(plan: Command, context: CommandContext): void {
     .option('--data <SIZE>', 'size of the data before replication, such as 2TiB', parseSize)
     .option(
       '--rate <SIZE>',
-      "bytes that each node sends or receives per second (default: the agents' default limit, at half of which the built-in store sends)",
+      "bytes that each node sends or receives per second (default: the agents' default limit, of which the built-in store spends a fifth on verification)",
       parseRate,
     )
     .option('--write <FILE>', 'write the resulting topology')
