@@ -39,7 +39,7 @@ test('the level rises only once the host has stopped', async () => {
   host = spawn(process.execPath, [builds.old, ...args, ...network, '--seeds', seeds], {
     stdio: 'ignore',
   })
-  await until(async () => (await cluster.status('n1')).applicationHosts?.[0]?.build != null)
+  await until(async () => Boolean((await cluster.status('n1')).applicationHosts?.[0]?.build))
 
   expect(await preview()).toMatchObject({
     verdict: 'refused',
