@@ -191,8 +191,8 @@ test.each([
       expect(clients).toHaveLength(MANY)
       expect(await prompt).toEqual(['served'])
     }
-    await run(2900)
-    // Decompression takes real time, in which no timer may expire.
+    await run(3000 - 2 * HANDLING_MS)
+    // The pause has just ended. Decompression takes real time, in which no timer may expire.
     if (upload.framing === 'gzip') while (jest.getTimerCount() < MANY) await turn()
     await runToEnd()
     expect(count(await slow, 'served')).toBe(MANY)
