@@ -237,7 +237,7 @@ async function installPreviousRelease(): Promise<void> {
   for (const zone of ZONES) for (const i of [1, 2]) await addHost(`${zone}-${i}`, '16Gi', zone)
   await runScript(`${docCommand('murmur key new')}; ${docCommand('murmur access new')}
     ${docCommand('kubectl create secret')}
-    helm install orders ${previous}/deploy/helm --set image=previous,secret=orders-keys ${racksFlag([1, 1, 1])} --timeout 10m`)
+    helm install orders ${previous}/deploy/helm --set image=previous,secret=orders-keys,tls=false ${racksFlag([1, 1, 1])} --timeout 10m`)
   await waitUntilHealthy()
   const create = ['murmur', 'keyspace', 'create', 'shop', '--replication', 'dc1=3', '--wait']
   const { code, err } = await kubelet.getPod('orders-a-0').exec(create)
@@ -247,7 +247,7 @@ async function installPreviousRelease(): Promise<void> {
 async function upgradeUnderMemoryQuota(): Promise<void> {
   await runScript('kubectl create quota memory --hard requests.memory=100Gi,limits.memory=100Gi')
   await runScript('kubectl wait quota memory --for jsonpath={.status.used} --timeout 5m')
-  await rollOut(() => upgrade('--set image=current,tls=false'), { finish: raiseFeatureLevel })
+  await rollOut(() => upgrade('--set image=current'), { finish: raiseFeatureLevel })
 }
 
 /** Follows the doctor's advice, if this build has a level above that of the previous release. */
