@@ -8,28 +8,29 @@ import {
 } from '../../src/cluster/bootstrap-verdict.js'
 
 /**
- * One letter for each of `INTENTS`: bootstrap, wait or refuse. After a slash come those for an ephemeral
- * agent, if they differ. A dot stands for a combination that no agent observes.
+ * One letter for each of `INTENTS`: bootstrap, wait, yield (wait, and withdraw the offer) or refuse.
+ * After a slash come those for an ephemeral agent, if they differ. For 0.12.0, `w` stands for both ways
+ * to wait, and a dot for a combination that no agent observed.
  */
-const OUTCOMES: Record<FactKind, { readonly in0120: string; readonly now?: string }> = {
-  replace: { in0120: '..r..' },
-  'standing-new': { in0120: '..r../..b..' },
-  predecessor: { in0120: '..b..', now: '..w..' },
-  occupied: { in0120: '..b..', now: '..r..' },
-  'known-ring': { in0120: 'wwwrr' },
-  'remembered-ring': { in0120: 'wbwb.' },
-  vote: { in0120: '...r.' },
-  'former-member': { in0120: 'bbrrr', now: 'wwrrr' },
-  'former-ring': { in0120: 'bbrbb' },
-  'was-member': { in0120: 'wb.bb' },
-  'peer-ring': { in0120: 'wb.bb', now: 'ww.rr' },
-  'earlier-peer': { in0120: 'wb.bb' },
-  rival: { in0120: 'rr.bb', now: 'rr.rr' },
-  'hidden-peer': { in0120: 'bb.bb', now: 'rr.rr/ww.rr' },
-  'stored-ring': { in0120: 'wb.bb', now: 'ww.rr' },
-  'stored-rival': { in0120: 'bb.bb', now: 'rr.rr' },
-  token: { in0120: 'bb.bb', now: 'bb.rr' },
-  'unmet-seed': { in0120: 'wb.br/bb.br' },
+const OUTCOMES: Record<FactKind, { readonly in0120: string; readonly now: string }> = {
+  replace: { in0120: '..r..', now: 'bbrbb' },
+  'standing-new': { in0120: '..r../..b..', now: 'bbrbb/bbbbb' },
+  predecessor: { in0120: '..b..', now: 'bbwbb' },
+  occupied: { in0120: '..b..', now: 'bbrbb' },
+  'known-ring': { in0120: 'wwwrr', now: 'wwwrr' },
+  'remembered-ring': { in0120: 'wbwb.', now: 'wbwbb' },
+  vote: { in0120: '...r.', now: 'wwwrr' },
+  'former-member': { in0120: 'bbrrr', now: 'yyrrr' },
+  'former-ring': { in0120: 'bbrbb', now: 'bbrbb' },
+  'was-member': { in0120: 'wb.bb', now: 'ybybb' },
+  'peer-ring': { in0120: 'wb.bb', now: 'ywrrr' },
+  'earlier-peer': { in0120: 'wb.bb', now: 'ybybb' },
+  rival: { in0120: 'rr.bb', now: 'rrrrr' },
+  'hidden-peer': { in0120: 'bb.bb', now: 'rrrrr/yyrrr' },
+  'stored-ring': { in0120: 'wb.bb', now: 'yyrrr' },
+  'stored-rival': { in0120: 'bb.bb', now: 'rrrrr' },
+  token: { in0120: 'bb.bb', now: 'bbbrr' },
+  'unmet-seed': { in0120: 'wb.br/bb.br', now: 'wbbbr/bbbbr' },
 }
 
 const REQUESTS = INTENTS.flatMap((intent) =>
@@ -37,14 +38,14 @@ const REQUESTS = INTENTS.flatMap((intent) =>
 )
 
 test.each(FACT_KINDS)('the fact %s has its recorded outcomes, and stops some bootstrap', (kind) => {
-  const { in0120, now = in0120 } = OUTCOMES[kind]
-  const [disk = '', ephemeral = disk] = now.split('/')
+  const [disk = '', ephemeral = disk] = OUTCOMES[kind].now.split('/')
   const judge = (isEphemeral: boolean): string =>
-    INTENTS.map((intent, index) =>
-      disk[index] === '.' ? '.' : judgeBootstrap({ intent, isEphemeral }, [{ kind }]).action[0],
-    ).join('')
+    INTENTS.map((intent) => {
+      const { action, keepsOffer } = judgeBootstrap({ intent, isEphemeral }, [{ kind }])
+      return action === 'wait' && !keepsOffer ? 'y' : action[0]
+    }).join('')
   expect([judge(false), judge(true)]).toEqual([disk, ephemeral])
-  expect(disk).toMatch(/[wr]/)
+  expect(disk).toMatch(/[wyr]/)
 })
 
 test('a second fact never lifts a wait, a refusal or a withdrawn offer, in whichever order it comes', () => {
@@ -66,14 +67,4 @@ test('a second fact never lifts a wait, a refusal or a withdrawn offer, in which
 
 test.each(REQUESTS)('without facts, %j bootstraps', (request) => {
   expect(judgeBootstrap(request, [])).toEqual({ action: 'bootstrap', keepsOffer: true })
-})
-
-test.each([
-  { kind: 'peer-ring', intent: 'together', keepsOffer: true },
-  { kind: 'peer-ring', intent: 'alone', keepsOffer: false },
-  { kind: 'former-member', intent: 'together', keepsOffer: false },
-  { kind: 'stored-ring', intent: 'together', keepsOffer: false },
-] as const)('after $kind, others may count on a node that asks $intent: $keepsOffer', (row) => {
-  const { kind, intent, keepsOffer } = row
-  expect(judgeBootstrap({ intent }, [{ kind }])).toMatchObject({ action: 'wait', keepsOffer })
 })
