@@ -23,10 +23,16 @@ const FLAG = '--accept-data-loss'
 const listKeyspaces = () =>
   getRingRecord(cluster.world.host('n1')).keyspaces.map(({ name }) => name)
 
-/** Beside `shop` with three replicas, the ring has `logs` with one. n5 is in `lastDc`. */
-async function createCluster({ storeKind = 'kv', lastDc = 'dc1' } = {}): Promise<void> {
+/** Beside `shop` with three replicas, the ring has `logs` with one. The nodes `last` are in `lastDc`. */
+async function createCluster({
+  storeKind = 'kv',
+  lastDc = 'dc1',
+  last = ['n5'],
+  tokens = 4,
+} = {}): Promise<void> {
   cluster = ScriptedCluster.create({
-    make: (node, now) => new Node({ ...node, dc: node.name === 'n5' ? lastDc : 'dc1' }, now),
+    make: (node, now) =>
+      new Node({ ...node, tokens, dc: last.includes(node.name) ? lastDc : 'dc1' }, now),
   })
   const value = Buffer.from(storeKind)
   for (const host of cluster.world.hosts)
@@ -102,6 +108,16 @@ test.each([
   expect(listKeyspaces()).not.toContain(name)
 })
 
+test('the dry run of a drop warns of a member that is down', async () => {
+  await createCluster()
+  const line = 'keyspace drop shop --dry-run'
+  expect(await cluster.run('n1', line)).not.toMatchObject({ warnings: [{ code: 'node-down' }] })
+  cluster.crash('n5')
+  expect(await cluster.run('n1', line)).toMatchObject({
+    warnings: [{ code: 'node-down', node: 'n5' }],
+  })
+})
+
 test('a drop that is pending or done can be repeated without the override', async () => {
   await createCluster()
   cluster.crash('n5')
@@ -139,4 +155,27 @@ test.each([
     steps: expect.arrayContaining([expect.objectContaining({ argv: ['murmur', ...argv] })]),
   })
   expect(await cluster.finish(cluster.run('n1', argv.join(' ')))).toMatchObject({ exit: 0 })
+})
+
+test('a decommission that pending ones rule out advises a drop that passes', async () => {
+  await createCluster({ lastDc: 'dc2', last: ['n3', 'n4', 'n5'], tokens: 1 })
+  await cluster.finish(cluster.run('n1', 'config set batchWindow 60 --wait'))
+  // The member that is down must not be the one that inherits n5's range, or the dry run only waits.
+  const ring = getTokenRing(getRingRecord(cluster.world.host('n1')))
+  const placement = getPlacement(ring, networkTopologyStrategy({ dc2: 2 }))
+  const [, heir] = assertDefined(
+    Array.from({ length: ring.size }, (_, range) => placement.replicasAt(range)).find(
+      ([owner]) => owner?.id === cluster.world.host('n5').hostId,
+    ),
+    'a range of n5',
+  )
+  cluster.crash(heir?.id === cluster.world.host('n3').hostId ? 'n4' : 'n3')
+  for (const name of ['n3', 'n4'])
+    expect(await cluster.run('n1', `decommission ${name} --force`)).toMatchObject({ exit: 0 })
+  const argv = ['keyspace', 'drop', 'logs', FLAG]
+  expect(await cluster.run('n1', 'decommission n5 --force --dry-run')).toMatchObject({
+    code: 'move.no-replica',
+    steps: expect.arrayContaining([expect.objectContaining({ argv: ['murmur', ...argv] })]),
+  })
+  expect(await cluster.run('n1', `${argv.join(' ')} --dry-run`)).toMatchObject({ verdict: 'done' })
 })

@@ -5,10 +5,12 @@ import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { createServer } from 'node:net'
 import { logUserCheckLimits } from '../../../src/agent/api/user-check.js'
-import { silentLog } from '../../../src/agent/events/log.js'
+import { silentLog, type Log } from '../../../src/agent/events/log.js'
+import { setUpAgentFixture } from '../agent-fixture.js'
 
 const testOnLinux = process.platform === 'linux' ? test : test.skip
 const ALL_USERS = '0 0 4294967295\n'
+const { start } = setUpAgentFixture({ api: '127.0.0.1:0', expect: 1 })
 
 afterEach(() => {
   jest.restoreAllMocks()
@@ -31,3 +33,32 @@ testOnLinux.each([
   logUserCheckLimits({ ...silentLog, say: (level) => void logged.push(level) })
   expect(logged).toEqual(levels)
 })
+
+testOnLinux.each([
+  { settings: {}, warns: true },
+  { settings: { apiOpen: true }, warns: false },
+  { settings: { api: 'off' }, warns: false },
+])(
+  'a start that sees no sockets warns only if it checks users: %j',
+  async ({ settings, warns }) => {
+    const { openSync } = fs
+    jest
+      .spyOn(fs, 'openSync')
+      .mockImplementation((path, ...rest) =>
+        openSync(/^\/proc\/.*\/tcp6?$/.test(String(path)) ? '/dev/null' : path, ...rest),
+      )
+    syncBuiltinESMExports()
+    const warnings: string[] = []
+    const log: Log = {
+      ...silentLog,
+      say: (level, text) => {
+        if (level === 'warn') warnings.push(text)
+      },
+    }
+    logUserCheckLimits(log)
+    // The start renders the names of settings in its own style, so compare only the first sentence.
+    const [expected] = warnings.splice(0).map((text) => text.split('.')[0])
+    await start('a', settings, { log })
+    expect(warnings.some((text) => text.split('.')[0] === expected)).toBe(warns)
+  },
+)

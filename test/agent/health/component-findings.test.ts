@@ -1,5 +1,5 @@
 /** Tests that the components of an agent raise and clear their findings. */
-import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,7 +10,8 @@ import { StorageHealth } from '../../../src/features/kv/agent/storage-health.js'
 import { Encryption } from '../../../src/features/security/encryption/encryption.js'
 import type { FindingReporter } from '../../../src/agent/health/local-findings.js'
 import { reloadWatchedFiles } from '../../../src/agent/system/file-watch.js'
-import type { GossipView } from '../../../src/gossip/view.js'
+import type { GossipView, MemberView } from '../../../src/gossip/view.js'
+import { createMember } from '../../cluster/views.js'
 import { until } from '../../harness/until.js'
 import { createTestScope } from '../test-scope.js'
 import type { Host } from '../../../src/agent/feature.js'
@@ -72,8 +73,8 @@ const view: GossipView = {
   ...emptyLists,
 }
 
-function createHost(seeds: readonly string[]): Host {
-  const node = { view: () => ({ ...view, seeds: seeds.map((address) => ({ address })) }) }
+function createHost(seeds: readonly string[], members: readonly MemberView[] = []): Host {
+  const node = { view: () => ({ ...view, members, seeds: seeds.map((address) => ({ address })) }) }
   const sources = { features: { states: [] } }
   const hooks = { publish: noop, subscribe: noop, emit: noop }
   return { configuration: {}, node, sources, findings, ...hooks } as unknown as Host
@@ -99,6 +100,37 @@ test('a peer with an unknown key raises key.unknown until the key is added', asy
     writeFileSync(path, key2 ?? '')
     await encryption.reloadKeyring()
     expect(activeCodes.has('key.unknown')).toBe(false)
+  } finally {
+    await scope.close()
+  }
+})
+
+test.each([
+  { senders: ['app1', 'app2', 'app3', 'n2'], named: ['n2'] },
+  { senders: ['app1'], named: ['app1'] },
+])('of $senders with an unknown key, key.unknown names $named', async ({ senders, named }) => {
+  const scope = createTestScope()
+  const open = (id: string): Promise<Encryption> => {
+    const keyring = join(base, id)
+    writeFileSync(keyring, `${id} ${id.repeat(64)}\n`, { mode: 0o600 })
+    return Encryption.open(scope, { encryption: 'require', cluster: 'c', keyring }, noop)
+  }
+  const members = senders.map((name) =>
+    createMember(name, {
+      address: `${name}:1`,
+      role: name === 'n2' ? 'storing' : 'application-host',
+    }),
+  )
+  using report = jest.spyOn(findings, 'report')
+  try {
+    const encryption = await open('1')
+    const peer = await open('2')
+    encryption.start(createHost([], members))
+    for (const { address } of members)
+      encryption.cipher.open(peer.cipher.seal(Buffer.from('hello')), address)
+    await until(() => activeCodes.has('key.unknown'))
+    const peers = named.map((name) => ({ address: `${name}:1` }))
+    expect(report.mock.calls[0]?.[0]).toMatchObject({ code: 'key.unknown', evidence: { peers } })
   } finally {
     await scope.close()
   }

@@ -215,6 +215,23 @@ describeWithBrowser(
         await tab.close()
       })
 
+      test('asks for the settings that it may read, and lists the withheld ones', async () => {
+        const tab = await browser.newPage()
+        await editResponses(tab, /v1\/config/, (json) =>
+          JSON.stringify({ ...(JSON.parse(json) as object), withheld: ['app.database'] }),
+        )
+        await tab.goto(cluster.url('n1'))
+        const [request] = await Promise.all([
+          tab.waitForRequest(/v1\/config/),
+          tab.getByText('Cluster settings', { exact: true }).click(),
+        ])
+        expect(new URL(request.url()).searchParams.get('partial')).toBe('true')
+        await tab.locator('table.settings').waitFor()
+        expect(await tab.getByRole('rowheader', { name: 'app.database' }).count()).toBe(1)
+        await tab.unrouteAll({ behavior: 'ignoreErrors' })
+        await tab.close()
+      })
+
       test('retries the ranges request after api.full', async () => {
         const tab = await browser.newPage()
         let requestCount = 0

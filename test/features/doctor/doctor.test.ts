@@ -848,3 +848,22 @@ test('a seed that is up as a member is not reported as silent before it has acke
   }
   expect(explainMissingRing(view, { bootstrap: null }).evidence).toEqual({})
 })
+
+test.each([
+  { wait: 'stored-ring', fact: 'token', obstacle: 'stored-ring' },
+  { wait: 'unmet-seed', fact: 'token', obstacle: 'token' },
+  { wait: undefined, fact: 'token', obstacle: 'token' },
+  { wait: undefined, fact: 'former-ring', obstacle: undefined },
+] as const)(
+  'ring.none advises a bootstrap only without an obstacle: %j',
+  ({ wait, fact, obstacle }) => {
+    const view = createGossipView(createMember('n1', { self: true }))
+    const { evidence, steps } = explainMissingRing(view, {
+      bootstrap: null,
+      bootstrapFacts: [{ kind: fact, what: fact, steps: [] }],
+      ...(wait && { bootstrapWait: { kind: wait, what: wait, steps: [] } }),
+    })
+    expect(evidence).toEqual(obstacle ? { obstacle: { kind: obstacle, what: obstacle } } : {})
+    expect(steps.some((step) => step.do === 'run')).toBe(obstacle === undefined)
+  },
+)
