@@ -114,7 +114,7 @@ export const RECORDS = {
     senderCpuSeconds: v.number(),
     receiverCpuSeconds: v.number(),
     /** Of both agents, from the end of streaming until the sender has cleaned up and is idle. */
-    cleanupCpuSeconds: v.optional(v.number()),
+    cleanupCpuSeconds: v.number(),
     /** A plain copy between two LevelDB databases. */
     copy: v.object({ seconds: v.number(), cpuSeconds: v.number() }),
   }),
@@ -147,7 +147,7 @@ export const RECORDS = {
     requests: v.number(),
     failedRequests: v.number(),
     p99Ms: v.number(),
-    writeP99Ms: v.optional(v.number()),
+    writeP99Ms: v.number(),
     slowestMs: v.number(),
   }),
   'full-ring-rows': v.object({ ...subject, lostRows: v.number(), missingReplicas: v.number() }),

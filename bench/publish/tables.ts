@@ -398,7 +398,7 @@ function streaming(results: Results): Table {
     row(
       'The same, with the cleanup',
       '',
-      (run) => (sumCpuSeconds(run) + (run.cleanupCpuSeconds ?? NaN)) / run.copy.cpuSeconds,
+      (run) => (sumCpuSeconds(run) + run.cleanupCpuSeconds) / run.copy.cpuSeconds,
     ),
   ]
 }
