@@ -3,34 +3,34 @@
  * default settings and with those of docs/balance.md. The voters' planner makes every change, and an
  * independent checker measures the balance.
  *
- *   node --import tsx bench/balance.ts
+ *   node bench/balance.ts
  */
 import { createHash } from 'node:crypto'
 import {
   findHighest,
   findIdealShares,
   measureImbalances,
-} from '../simulations/swarm/ring/checkers/imbalance.js'
-import { at } from '../src/base/assert.js'
-import { Random } from '../src/base/random.js'
-import type { JoiningNode, RingChange } from '../src/cluster/change-request.js'
+} from '../simulations/swarm/ring/checkers/imbalance.ts'
+import { at } from '../src/base/assert.ts'
+import { Random } from '../src/base/random.ts'
+import type { JoiningNode, RingChange } from '../src/cluster/change-request.ts'
 import {
   getAutoRebalanceChange,
   isWorthRebalancing,
-} from '../src/cluster/changes/rules/auto-rebalance.js'
-import { createFirstRecord } from '../src/cluster/plan/first-record.js'
-import { getTokenRing } from '../src/cluster/plan/layout.js'
-import { setSha256Implementation } from '../src/cluster/record/digest.js'
-import { MAX_FEATURE_LEVEL } from '../src/cluster/record/features.js'
-import type { EncodedRecord } from '../src/cluster/record/record-codec.js'
-import type { RecordMember } from '../src/cluster/record/record.js'
-import { getPlacement, type Placement } from '../src/ring/placement.js'
-import { networkTopologyStrategy } from '../src/ring/replication.js'
-import { computeTransfers, totalTransferFraction } from '../src/ring/transfer.js'
-import { createJoiningNode } from '../test/cluster/fixture.js'
-import { completeChange } from '../test/cluster/random-rings.js'
-import { printRecord } from './publish/records.js'
-import { median } from './statistics.js'
+} from '../src/cluster/changes/rules/auto-rebalance.ts'
+import { createFirstRecord } from '../src/cluster/plan/first-record.ts'
+import { getTokenRing } from '../src/cluster/plan/layout.ts'
+import { setSha256Implementation } from '../src/cluster/record/digest.ts'
+import { MAX_FEATURE_LEVEL } from '../src/cluster/record/features.ts'
+import type { EncodedRecord } from '../src/cluster/record/record-codec.ts'
+import type { RecordMember } from '../src/cluster/record/record.ts'
+import { getPlacement, type Placement } from '../src/ring/placement.ts'
+import { networkTopologyStrategy } from '../src/ring/replication.ts'
+import { computeTransfers, totalTransferFraction } from '../src/ring/transfer.ts'
+import { createJoiningNode } from '../test/cluster/fixture.ts'
+import { completeChange } from '../test/cluster/random-rings.ts'
+import { printRecord } from './publish/records.ts'
+import { median } from './statistics.ts'
 
 const SEEDS = [1, 2, 3, 4, 5]
 const RACK_COUNTS = [1, 3]

@@ -2,13 +2,13 @@
  * Takes Murmuration or Apache Cassandra through the same steps. It prints a record for each step.
  * bench/README.md describes the method.
  *
- *   node --import tsx bench/cassandra.ts murmur|cassandra
+ *   node bench/cassandra.ts murmur|cassandra
  */
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { runIsolated } from './isolation.js'
-import { withClient } from './requests/comparison.js'
+import { runIsolated } from './isolation.ts'
+import { withClient } from './requests/comparison.ts'
 
 /** Has Maven download the jars into its local repository, unless they are there. */
 function resolveClassPath(folder: string): string {

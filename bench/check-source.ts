@@ -1,7 +1,7 @@
 /** Warns if the saved results are not of the source in this checkout. `npm run release` runs it. */
-import { errorMessage } from '../src/base/error-details.js'
-import { readProvenance } from './publish/provenance.js'
-import { Results } from './publish/results.js'
+import { errorMessage } from '../src/base/error-details.ts'
+import { readProvenance } from './publish/provenance.ts'
+import { Results } from './publish/results.ts'
 
 try {
   new Results().checkSource(readProvenance().build.sourceHash)

@@ -1,7 +1,7 @@
 /** A load generator that measures read and write latency against real agents on loopback. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Random } from '../src/base/random.js'
-import type { LiveCluster } from '../test/harness/live-cluster.js'
+import type { Random } from '../src/base/random.ts'
+import type { LiveCluster } from '../test/harness/live-cluster.ts'
 
 /** Delay after each operation. */
 const PAUSE_MS = 5

@@ -3,23 +3,23 @@
  * updates. JSON with the same content is measured in the same run, as a baseline for the speed of
  * the machine.
  *
- *   node --import tsx bench/codec.ts
+ *   node bench/codec.ts
  */
-import { Writer } from '../src/base/bytes.js'
+import { Writer } from '../src/base/bytes.ts'
 import {
   createMemberUpdate,
   writeRumor,
   type MemberUpdate,
-} from '../src/gossip/wire/member-update.js'
+} from '../src/gossip/wire/member-update.ts'
 import {
   closeSection,
   decodeGossipMessage,
   openSection,
   SECTION,
   writeHeaderAndBody,
-} from '../src/gossip/wire/codec.js'
-import type { MessageBody } from '../src/gossip/wire/message.js'
-import { median } from './statistics.js'
+} from '../src/gossip/wire/codec.ts'
+import type { MessageBody } from '../src/gossip/wire/message.ts'
+import { median } from './statistics.ts'
 
 const ROUNDS = 9
 const TRIPS_PER_ROUND = 200_000

@@ -1,8 +1,8 @@
 /**
  * Calibrates the simulator's limited CPU time, and runs the simulated twin of the fleet benchmark.
  *
- *     node --import tsx bench/cpu-costs.ts measure [AGENTS]
- *     node --import tsx bench/cpu-costs.ts simulate [SEED]
+ *     node bench/cpu-costs.ts measure [AGENTS]
+ *     node bench/cpu-costs.ts simulate [SEED]
  *
  * `measure` prints the values for `simulations/engine/cpu-costs.ts`. bench/README.md describes the method.
  */
@@ -12,16 +12,16 @@ import { mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { WorkKind } from '../simulations/engine/cpu-costs.js'
-import { at } from '../src/base/assert.js'
-import { closePeers, startPeer } from '../test/agent/net/peers.js'
-import { freePort } from '../test/harness/ports.js'
-import { SimulatedFleet, type FleetResult } from '../test/harness/fleet/simulated-fleet.js'
-import { createKeyspace } from '../test/harness/fleet/operations.js'
-import { killZone, restartZone, setCut, startCold } from '../test/harness/fleet/zone-events.js'
-import { bundleScript } from './bundle.js'
-import type { WorkSample } from './metered-agent.js'
-import { fitNonNegative, median } from './statistics.js'
+import type { WorkKind } from '../simulations/engine/cpu-costs.ts'
+import { at } from '../src/base/assert.ts'
+import { closePeers, startPeer } from '../test/agent/net/peers.ts'
+import { freePort } from '../test/harness/ports.ts'
+import { SimulatedFleet, type FleetResult } from '../test/harness/fleet/simulated-fleet.ts'
+import { createKeyspace } from '../test/harness/fleet/operations.ts'
+import { killZone, restartZone, setCut, startCold } from '../test/harness/fleet/zone-events.ts'
+import { bundleScript } from './bundle.ts'
+import type { WorkSample } from './metered-agent.ts'
+import { fitNonNegative, median } from './statistics.ts'
 
 const FITTED_KINDS = ['step', 'send', 'byte', 'write', 'event'] as const
 const ZONES = 3

@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { runAgent, ShareError } from '../src/index.js'
+import { runAgent, ShareError } from '../src/index.ts'
 
 export type InstanceReport =
   | { readonly kind: 'joined' | 'leads' }

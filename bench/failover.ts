@@ -2,18 +2,18 @@
  * Measures the failover of a leader and of shards among three instances of an application.
  * bench/README.md describes the method.
  *
- *   node --import tsx bench/failover.ts SIGKILL|SIGTERM [STOPS]
+ *   node bench/failover.ts SIGKILL|SIGTERM [STOPS]
  */
 import { fork, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
-import { assertDefined } from '../src/base/assert.js'
-import { freeAddress } from '../test/harness/ports.js'
-import { awaitWithTimeout, until } from '../test/harness/until.js'
-import { bundleScript } from './bundle.js'
-import type { InstanceReport } from './failover-instance.js'
-import { printRecord, RECORDS } from './publish/records.js'
+import { assertDefined } from '../src/base/assert.ts'
+import { freeAddress } from '../test/harness/ports.ts'
+import { awaitWithTimeout, until } from '../test/harness/until.ts'
+import { bundleScript } from './bundle.ts'
+import type { InstanceReport } from './failover-instance.ts'
+import { printRecord, RECORDS } from './publish/records.ts'
 
 const WARM_UP_MS = 5000
 /** The time from the join of one instance to the stop of the next. */

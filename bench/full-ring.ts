@@ -2,7 +2,7 @@
  * Takes three agents with full stores through an operator's routine, while a client reads and writes.
  * Prints a record after each step. Linux only. bench/README.md describes the method.
  *
- *   node --import tsx bench/full-ring.ts MIB_PER_NODE [--released CHECKOUT] [--steps join,...]
+ *   node bench/full-ring.ts MIB_PER_NODE [--released CHECKOUT] [--steps join,...]
  *
  * With `--released`, the agents of that built checkout go through the same steps afterwards.
  */
@@ -14,13 +14,13 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import * as v from 'valibot'
-import { freeBasePort } from '../test/harness/ports.js'
-import { Client, sendRequest } from './full-ring/client.js'
-import { Meter } from './full-ring/meter.js'
-import { Ring } from './full-ring/ring.js'
-import { countRows, fillStore, formatKey, MIB, VALUE_BYTES } from './full-ring/rows.js'
-import { FULL_RING_STEPS, printRecord } from './publish/records.js'
-import { createBenchKeyspace } from './requests/keyspace.js'
+import { freeBasePort } from '../test/harness/ports.ts'
+import { Client, sendRequest } from './full-ring/client.ts'
+import { Meter } from './full-ring/meter.ts'
+import { Ring } from './full-ring/ring.ts'
+import { countRows, fillStore, formatKey, MIB, VALUE_BYTES } from './full-ring/rows.ts'
+import { FULL_RING_STEPS, printRecord } from './publish/records.ts'
+import { createBenchKeyspace } from './requests/keyspace.ts'
 
 const IDLE_MS = 60_000
 /** Covers the compactions that follow a ring change, and the next report of each node's load. */

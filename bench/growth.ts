@@ -2,7 +2,7 @@
  * Measures how the CPU time and the memory of each feature grow with each limit. It prints a record
  * for each limit, and then all cases, worst first. bench/README.md describes the method.
  *
- *   node --import tsx bench/growth.ts [--seed N] [--limits PATTERN] [--cases PATTERN] [--profile FOLDER]
+ *   node bench/growth.ts [--seed N] [--limits PATTERN] [--cases PATTERN] [--profile FOLDER]
  *
  * `--limits` selects among names such as `large ring/tokens`, and `--cases` among names such as
  * `GET /v1/status`. `--profile` saves a CPU profile of each Node.js process and case, at the large size.
@@ -10,9 +10,9 @@
 import { execFileSync } from 'node:child_process'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { bundleScript } from './bundle.js'
-import type { RunOptions } from './growth/run.js'
-import { runIsolated } from './isolation.js'
+import { bundleScript } from './bundle.ts'
+import type { RunOptions } from './growth/run.ts'
+import { runIsolated } from './isolation.ts'
 
 const { values } = parseArgs({
   options: {

@@ -2,7 +2,7 @@
  * Measures how long a join takes beside clients, and how long their requests take meanwhile. It needs
  * Linux, two cores and `taskset`. bench/README.md describes the method.
  *
- *   node --import tsx bench/join.ts [MIB] [ROUNDS]
+ *   node bench/join.ts [MIB] [ROUNDS]
  */
 import { execFile } from 'node:child_process'
 import { randomBytes, randomInt } from 'node:crypto'
@@ -12,11 +12,11 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import * as v from 'valibot'
-import { freeBasePort } from '../test/harness/ports.js'
-import { until } from '../test/harness/until.js'
-import { sendRequest } from './full-ring/client.js'
-import { Processes } from './processes.js'
-import { JOIN_CASES, printRecord } from './publish/records.js'
+import { freeBasePort } from '../test/harness/ports.ts'
+import { until } from '../test/harness/until.ts'
+import { sendRequest } from './full-ring/client.ts'
+import { Processes } from './processes.ts'
+import { JOIN_CASES, printRecord } from './publish/records.ts'
 
 const CLI_PATH = 'dist/murmur.js'
 const AGENTS = ['sender', 'receiver'] as const

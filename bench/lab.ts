@@ -5,7 +5,7 @@
 import { execFile } from 'node:child_process'
 import { resolve } from 'node:path'
 import { promisify } from 'node:util'
-import { MEMBERLIST_BINARY } from './size/memberlist-binary.js'
+import { MEMBERLIST_BINARY } from './size/memberlist-binary.ts'
 
 const run = promisify(execFile)
 

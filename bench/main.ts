@@ -2,10 +2,10 @@
  * `npm run bench [-- PART...]`: measures the figures of docs/benchmarks.md, and saves them in
  * bench/results. Without a PART, all parts run. bench/README.md lists the parts and what they need.
  */
-import { PartRun } from './publish/part-run.js'
-import { isPartName, PARTS, type PartName } from './publish/parts.js'
-import { readProvenance } from './publish/provenance.js'
-import { RESULTS_FOLDER } from './publish/results.js'
+import { PartRun } from './publish/part-run.ts'
+import { isPartName, PARTS, type PartName } from './publish/parts.ts'
+import { readProvenance } from './publish/provenance.ts'
+import { RESULTS_FOLDER } from './publish/results.ts'
 
 /** Keeps every run, so that a repeated part does not destroy the earlier result. */
 const ARCHIVE_FOLDER = '.murmur/bench'

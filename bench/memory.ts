@@ -5,7 +5,7 @@
  * Resident memory includes the tables that LevelDB has mapped, which grow with the data and which the
  * kernel can reclaim. Anonymous memory does not include them.
  *
- *   node --import tsx bench/memory.ts
+ *   node bench/memory.ts
  */
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -14,10 +14,10 @@ import { request, type ClientRequest } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { printRecord, type RecordOf } from './publish/records.js'
-import { readMemoryMib } from './requests/comparison.js'
-import { createBenchKeyspace } from './requests/keyspace.js'
-import { VoterCluster } from './requests/voters.js'
+import { printRecord, type RecordOf } from './publish/records.ts'
+import { readMemoryMib } from './requests/comparison.ts'
+import { createBenchKeyspace } from './requests/keyspace.ts'
+import { VoterCluster } from './requests/voters.ts'
 
 const IMPORTED_ROWS = 20_000
 const LARGE_VALUE_BYTES = 500_000

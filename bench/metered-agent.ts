@@ -3,12 +3,12 @@
  * writes a `WorkSample` to file descriptor 3. `cpu-costs.ts` bundles and runs it.
  */
 import { writeSync } from 'node:fs'
-import { toMicros, type Micros } from '../simulations/engine/clock.js'
-import { CpuMeter, type WorkAmounts } from '../simulations/engine/cpu-costs.js'
-import { countPlannedBytes } from '../simulations/engine/world.js'
-import type { Effect, Millis } from '../src/base/machine.js'
-import { runAgentCommand } from '../src/cli/agent-main.js'
-import { Node, type NodeEvent } from '../src/node/node.js'
+import { toMicros, type Micros } from '../simulations/engine/clock.ts'
+import { CpuMeter, type WorkAmounts } from '../simulations/engine/cpu-costs.ts'
+import { countPlannedBytes } from '../simulations/engine/world.ts'
+import type { Effect, Millis } from '../src/base/machine.ts'
+import { runAgentCommand } from '../src/cli/agent-main.ts'
+import { Node, type NodeEvent } from '../src/node/node.ts'
 
 /** Totals since the start of the process. */
 export interface WorkSample {

@@ -2,7 +2,7 @@
 import { spawn, type ChildProcess, type SpawnOptions } from 'node:child_process'
 import { closeSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { assertDefined } from '../src/base/assert.js'
+import { assertDefined } from '../src/base/assert.ts'
 
 interface ServerProcess {
   readonly child: ChildProcess

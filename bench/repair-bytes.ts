@@ -5,7 +5,7 @@
  * stores. Exits with 1 if the traffic exceeds twice the size of the differing rows plus 1 % of all
  * data.
  *
- *   node --import tsx bench/repair-bytes.ts [--rows 1000000] [--bytes 200] [--changed 0.01]
+ *   node bench/repair-bytes.ts [--rows 1000000] [--bytes 200] [--changed 0.01]
  */
 import { randomBytes } from 'node:crypto'
 import { cp, mkdtemp, rm } from 'node:fs/promises'
@@ -13,13 +13,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { runAgent, type Agent } from '../src/compose/agent.js'
-import { configurationOf } from '../src/agent/configuration/configuration.js'
-import { LevelStorage } from '../src/features/kv/agent/level-storage.js'
-import { assertDefined } from '../src/base/assert.js'
-import { encodeRowEntry } from '../src/features/kv/core/row.js'
-import { until } from '../test/harness/until.js'
-import { rowKey } from './clients.js'
+import { runAgent, type Agent } from '../src/compose/agent.ts'
+import { configurationOf } from '../src/agent/configuration/configuration.ts'
+import { LevelStorage } from '../src/features/kv/agent/level-storage.ts'
+import { assertDefined } from '../src/base/assert.ts'
+import { encodeRowEntry } from '../src/features/kv/core/row.ts'
+import { until } from '../test/harness/until.ts'
+import { rowKey } from './clients.ts'
 
 const { values } = parseArgs({
   options: {

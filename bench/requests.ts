@@ -1,7 +1,7 @@
 /**
  * Compares three real agents with three members of etcd.
  *
- *   node --import tsx bench/requests.ts rates|locks [--rounds 3] [--released CHECKOUT]
+ *   node bench/requests.ts rates|locks [--rounds 3] [--released CHECKOUT]
  *
  * - rates: reads, writes and memory. With --released, also those of that built checkout.
  *   Then the reads of this build's Node.js client.
@@ -9,9 +9,9 @@
  */
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { checkEtcdPrerequisites } from './requests/etcd.js'
-import { compareLocks } from './requests/locks.js'
-import { compareRates } from './requests/rates.js'
+import { checkEtcdPrerequisites } from './requests/etcd.ts'
+import { compareLocks } from './requests/locks.ts'
+import { compareRates } from './requests/rates.ts'
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,

@@ -4,7 +4,7 @@
  * rebalancing go through the same steps, and a second ring grows by joins alone. An independent
  * checker measures the balance.
  *
- *   node --import tsx bench/ring-balance.ts [--seeds N] [--json] [LAYOUT...]
+ *   node bench/ring-balance.ts [--seeds N] [--json] [LAYOUT...]
  */
 import { createHash } from 'node:crypto'
 import { parseArgs } from 'node:util'
@@ -12,26 +12,26 @@ import {
   findHighest,
   findIdealShares,
   measureImbalances,
-} from '../simulations/swarm/ring/checkers/imbalance.js'
-import { at } from '../src/base/assert.js'
-import { Random } from '../src/base/random.js'
-import type { JoiningNode, RingChange } from '../src/cluster/change-request.js'
+} from '../simulations/swarm/ring/checkers/imbalance.ts'
+import { at } from '../src/base/assert.ts'
+import { Random } from '../src/base/random.ts'
+import type { JoiningNode, RingChange } from '../src/cluster/change-request.ts'
 import {
   getAutoRebalanceChange,
   isWorthRebalancing,
-} from '../src/cluster/changes/rules/auto-rebalance.js'
-import { createFirstRecord } from '../src/cluster/plan/first-record.js'
-import { getTokenRing, toRingMember } from '../src/cluster/plan/layout.js'
-import { createJoiningMember } from '../src/cluster/plan/membership.js'
-import { setSha256Implementation } from '../src/cluster/record/digest.js'
-import { MAX_FEATURE_LEVEL } from '../src/cluster/record/features.js'
-import { randomTokens } from '../src/ring/allocate.js'
-import { getPlacement, type Placement } from '../src/ring/placement.js'
-import { networkTopologyStrategy } from '../src/ring/replication.js'
-import { Ring } from '../src/ring/ring.js'
-import { computeTransfers, totalTransferFraction } from '../src/ring/transfer.js'
-import { createJoiningNode } from '../test/cluster/fixture.js'
-import { completeChange } from '../test/cluster/random-rings.js'
+} from '../src/cluster/changes/rules/auto-rebalance.ts'
+import { createFirstRecord } from '../src/cluster/plan/first-record.ts'
+import { getTokenRing, toRingMember } from '../src/cluster/plan/layout.ts'
+import { createJoiningMember } from '../src/cluster/plan/membership.ts'
+import { setSha256Implementation } from '../src/cluster/record/digest.ts'
+import { MAX_FEATURE_LEVEL } from '../src/cluster/record/features.ts'
+import { randomTokens } from '../src/ring/allocate.ts'
+import { getPlacement, type Placement } from '../src/ring/placement.ts'
+import { networkTopologyStrategy } from '../src/ring/replication.ts'
+import { Ring } from '../src/ring/ring.ts'
+import { computeTransfers, totalTransferFraction } from '../src/ring/transfer.ts'
+import { createJoiningNode } from '../test/cluster/fixture.ts'
+import { completeChange } from '../test/cluster/random-rings.ts'
 
 const MAX_NODES = 60
 /** Smaller rings are not measured. */

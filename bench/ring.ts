@@ -2,18 +2,18 @@
  * Measures owner and replica lookups, and the cost of building, changing and holding a ring. Other
  * libraries are measured in the same run. Figures are CPU time, best of several rounds.
  *
- *   node --import tsx bench/ring.ts
+ *   node bench/ring.ts
  */
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { assertDefined } from '../src/base/assert.js'
-import { randomTokens } from '../src/ring/allocate.js'
-import type { TokenAssignment } from '../src/ring/member.js'
-import { Placement } from '../src/ring/placement.js'
-import { networkTopologyStrategy } from '../src/ring/replication.js'
-import { Ring } from '../src/ring/ring.js'
-import { formatToken } from '../src/ring/token.js'
-import { printRecord, type RecordOf } from './publish/records.js'
+import { assertDefined } from '../src/base/assert.ts'
+import { randomTokens } from '../src/ring/allocate.ts'
+import type { TokenAssignment } from '../src/ring/member.ts'
+import { Placement } from '../src/ring/placement.ts'
+import { networkTopologyStrategy } from '../src/ring/replication.ts'
+import { Ring } from '../src/ring/ring.ts'
+import { formatToken } from '../src/ring/token.ts'
+import { printRecord, type RecordOf } from './publish/records.ts'
 import { listInstalledPeers } from './ring-peers.mjs'
 
 const KEYS = 16384

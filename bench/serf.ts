@@ -1,15 +1,15 @@
 /**
  * Compares real agents with Serf's in the lab. The clusters of both run side by side.
  *
- *   node --import tsx bench/serf.ts idle|crash|dead-host [FLAGS OF THE LAB, such as --n 10]
+ *   node bench/serf.ts idle|crash|dead-host [FLAGS OF THE LAB, such as --n 10]
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { formatKeyLine, generateKey } from '../src/agent/keys/keyring.js'
-import { findMissingPrerequisites, runLabExperiment, type System } from './lab.js'
-import { printRecord } from './publish/records.js'
+import { formatKeyLine, generateKey } from '../src/agent/keys/keyring.ts'
+import { findMissingPrerequisites, runLabExperiment, type System } from './lab.ts'
+import { printRecord } from './publish/records.ts'
 
 const SYSTEMS = ['murmur', 'serf'] as const
 const DETECTION_CLUSTERS = 2

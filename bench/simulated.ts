@@ -1,20 +1,20 @@
 /**
  * Runs the benchmarks that count in virtual time, in the simulator.
  *
- *   node --import tsx bench/simulated.ts noise [SEEDS, such as 1-5]
- *   node --import tsx bench/simulated.ts heavy-loss
+ *   node bench/simulated.ts noise [SEEDS, such as 1-5]
+ *   node bench/simulated.ts heavy-loss
  */
 import { execFileSync } from 'node:child_process'
 import * as v from 'valibot'
-import { assertDefined, at } from '../src/base/assert.js'
-import { sweep } from '../src/entry/simulate.js'
-import { quantile } from '../simulations/engine/statistics.js'
+import { assertDefined, at } from '../src/base/assert.ts'
+import { sweep } from '../src/entry/simulate.ts'
+import { quantile } from '../simulations/engine/statistics.ts'
 import {
   HEAVY_LOSS_CASES,
   HEAVY_LOSS_PROTOCOLS,
   PHI_THRESHOLDS,
   printRecord,
-} from './publish/records.js'
+} from './publish/records.ts'
 
 const NOISES = ['pauses', 'jitter', 'moving-pauses']
 /** Two detection times count as equal if they differ by no more than this. */

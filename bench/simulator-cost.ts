@@ -1,10 +1,10 @@
 /**
  * Measures the CPU time and the peak memory of one simulation, with GNU time.
  *
- *   node --import tsx bench/simulator-cost.ts PROTOCOL SCENARIO NODES
+ *   node bench/simulator-cost.ts PROTOCOL SCENARIO NODES
  */
 import { spawnSync } from 'node:child_process'
-import { printRecord } from './publish/records.js'
+import { printRecord } from './publish/records.ts'
 
 const [protocol = 'murmur', scenario = 'convergence', nodes = '100'] = process.argv.slice(2)
 const simulation = ['simulate', scenario, '--protocols', protocol, '--nodes', nodes, '--seeds', '1']

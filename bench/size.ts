@@ -1,16 +1,16 @@
 /**
- * Measures the cost of one agent in a large cluster: `node --import tsx bench/size.ts WHAT NODES
+ * Measures the cost of one agent in a large cluster: `node bench/size.ts WHAT NODES
  * [SECONDS]`. bench/README.md describes the method and each WHAT.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { RESTART_PHASE_MS } from './size/restart-schedule.js'
+import { RESTART_PHASE_MS } from './size/restart-schedule.ts'
 import {
   measureAgentCost,
   startMemberlistCluster,
   startMurmurCluster,
-} from './size/real-process.js'
-import { compileMemberlist, MEMBERLIST_BINARY } from './size/memberlist-binary.js'
-import { measureSimulatedTraffic } from './size/simulated.js'
+} from './size/real-process.ts'
+import { compileMemberlist, MEMBERLIST_BINARY } from './size/memberlist-binary.ts'
+import { measureSimulatedTraffic } from './size/simulated.ts'
 
 const [benchmarkName = '', size, seconds] = process.argv.slice(2)
 const nodes = Number(size)

@@ -2,12 +2,12 @@
  * Validates `murmur simulate cluster`: predicts and measures the failure detector of real agents in three
  * datacenters. bench/README.md describes the method.
  *
- *   node --import tsx bench/tuning.ts [--thresholds 8,16] [--trials 10]
+ *   node bench/tuning.ts [--thresholds 8,16] [--trials 10]
  */
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { checkPrerequisites } from './datacenters/network.js'
-import { runIsolated } from './isolation.js'
+import { checkPrerequisites } from './datacenters/network.ts'
+import { runIsolated } from './isolation.ts'
 
 const { values: options } = parseArgs({
   options: {

@@ -2,17 +2,17 @@
  * Validates the simulator: measures real agents and real memberlist in the lab, and simulates both
  * with the same settings and link delay. bench/README.md describes the method.
  *
- *   node --import tsx bench/validation.ts [--nodes 30] [--updates 15] [--deaths 5] [--idle SECONDS]
+ *   node bench/validation.ts [--nodes 30] [--updates 15] [--deaths 5] [--idle SECONDS]
  */
 import { parseArgs } from 'node:util'
 import * as v from 'valibot'
-import { sweep } from '../simulations/command/library/simulate.js'
-import type { ProtocolChoice, ScenarioDocument } from '../simulations/command/library/types.js'
-import { WARM_UP_MS } from '../simulations/scenarios/built-in/cluster.js'
-import { runLabExperiment } from './lab.js'
-import { printRecord } from './publish/records.js'
-import { compileMemberlist } from './size/memberlist-binary.js'
-import { median } from './statistics.js'
+import { sweep } from '../simulations/command/library/simulate.ts'
+import type { ProtocolChoice, ScenarioDocument } from '../simulations/command/library/types.ts'
+import { WARM_UP_MS } from '../simulations/scenarios/built-in/cluster.ts'
+import { runLabExperiment } from './lab.ts'
+import { printRecord } from './publish/records.ts'
+import { compileMemberlist } from './size/memberlist-binary.ts'
+import { median } from './statistics.ts'
 
 /** One way. On a faster link, the real agents would mostly wait for each other's CPU time. */
 const DELAY_MS = 25

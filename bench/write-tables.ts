@@ -1,9 +1,9 @@
 /** Writes the tables of docs/benchmarks.md and the README from bench/results. */
 import { readFileSync, writeFileSync } from 'node:fs'
-import { errorMessage } from '../src/base/error-details.js'
-import { fillTables, PAGES } from './publish/pages.js'
-import { PARTS } from './publish/parts.js'
-import { Results } from './publish/results.js'
+import { errorMessage } from '../src/base/error-details.ts'
+import { fillTables, PAGES } from './publish/pages.ts'
+import { PARTS } from './publish/parts.ts'
+import { Results } from './publish/results.ts'
 
 try {
   const results = new Results()

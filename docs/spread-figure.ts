@@ -2,18 +2,18 @@
  * Draws the README's animation: the frames of a report's player, timed by SMIL, because a README
  * cannot run scripts.
  */
-import { findVariant } from '../simulations/protocols/configurations.js'
-import { resolveScenario } from '../simulations/command/library/resolve.js'
-import { getProtocolStyle } from '../simulations/command/report/protocol-style.js'
-import { layOutSpread } from '../simulations/command/report/spread-layout.js'
+import { findVariant } from '../simulations/protocols/configurations.ts'
+import { resolveScenario } from '../simulations/command/library/resolve.ts'
+import { getProtocolStyle } from '../simulations/command/report/protocol-style.ts'
+import { layOutSpread } from '../simulations/command/report/spread-layout.ts'
 import {
   listFrameTimes,
   renderSpreads,
   type Spread,
-} from '../simulations/command/report/spread-player.js'
-import { createRunTask, executeRun, RunControl } from '../simulations/command/runner/task.js'
-import { assertDefined } from '../src/base/assert.js'
-import { themeVariablesCss } from '../src/features/common/core/markup/theme.js'
+} from '../simulations/command/report/spread-player.ts'
+import { createRunTask, executeRun, RunControl } from '../simulations/command/runner/task.ts'
+import { assertDefined } from '../src/base/assert.ts'
+import { themeVariablesCss } from '../src/features/common/core/markup/theme.ts'
 
 const PROTOCOLS = ['murmur', 'swim']
 const SEED = 1

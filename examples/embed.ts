@@ -1,6 +1,6 @@
 /**
  * Runs two agents in one process. They discover each other over loopback, log membership events,
- * and leave. Run it with `npx tsx examples/embed.ts`; it also works unchanged in your own project.
+ * and leave. Run it with `node examples/embed.ts`; it also works unchanged in your own project.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

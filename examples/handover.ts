@@ -5,7 +5,7 @@
  *
  * Requests are typed, and those for one room take turns, which `agent.share` does not make them do.
  *
- *   npx tsx examples/handover.ts store|channel PORT [agent settings as JSON]
+ *   node examples/handover.ts store|channel PORT [agent settings as JSON]
  */
 import assert from 'node:assert'
 import { once } from 'node:events'

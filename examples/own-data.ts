@@ -2,7 +2,7 @@
  * Runs `store/store.ts` on three nodes, writes rows, and replaces a node. The stores listen on the
  * four ports from $STORE_PORT, by default 9001. Run
  *
- *   npx tsx examples/own-data.ts
+ *   node examples/own-data.ts
  */
 import { fork } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
@@ -32,7 +32,6 @@ async function startNode(name: string, settings: object) {
   })
   const port = String(nextPort++)
   const store = fork(new URL('store/store.ts', import.meta.url), {
-    execArgv: ['--import', 'tsx'],
     env: { ...env, MURMUR_API: agent.api, STORE_PORT: port, STORE_DIR: `${dataDir}-store` },
   })
   const exited = once(store, 'exit')

@@ -2,7 +2,7 @@
  * Shards words over the ring of a live cluster, and prints how many each node owns and how many
  * move when a node joins or leaves. Start a cluster with `murmur local up --detach`, then run
  *
- *   npx tsx examples/shard.ts [HOST:PORT of any agent] [a text file to take the words from]
+ *   node examples/shard.ts [HOST:PORT of any agent] [a text file to take the words from]
  *
  * In another terminal, try `murmur local add` and `murmur leave --api n2`. Stop with Ctrl-C.
  */

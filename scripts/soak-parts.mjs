@@ -23,7 +23,7 @@ const TESTS = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8
  */
 const SAMPLED_TESTS = TESTS.filter(
   ({ path, text }) =>
-    !/swarm\/(seeds|planted)|decoders/.test(path) && /soak\.js|fast-check/.test(text),
+    !/swarm\/(seeds|planted)|decoders/.test(path) && /soak\.ts|fast-check/.test(text),
 ).map(({ path }) => path)
 /** The tests in the folders `simulated`, and the portable tests that import a simulator. */
 const SIMULATED_TESTS = TESTS.filter(
@@ -96,7 +96,7 @@ function seededScriptPart({ seed, rounds }, file) {
   return {
     rounds,
     what: (round) => `seed ${seed + round}`,
-    args: (round) => ['--import', 'tsx', file, '--seed', String(seed + round)],
+    args: (round) => [file, '--seed', String(seed + round)],
   }
 }
 
@@ -114,7 +114,7 @@ function judgePart({ seed, rounds }) {
   return {
     rounds: 10 * rounds,
     what: (round) => judgeArgs(round).join(' '),
-    args: (round) => ['--import', 'tsx', 'test/linearizability/run.ts', ...judgeArgs(round)],
+    args: (round) => ['test/linearizability/run.ts', ...judgeArgs(round)],
     needs: ['root', 'go', 'cc', 'ip', 'nft'],
   }
 }
@@ -156,7 +156,7 @@ function deployPart() {
  * @returns {Part}
  */
 function singleRunPart(file, ...flags) {
-  return { rounds: 1, what: () => 'all', args: () => ['--import', 'tsx', file, ...flags] }
+  return { rounds: 1, what: () => 'all', args: () => [file, ...flags] }
 }
 
 /**
@@ -190,7 +190,7 @@ function lifePart({ seed, rounds }, days, size) {
     rounds,
     what: (round) => `seeds ${first(round)} to ${first(round) + size - 1}`,
     args: (round) => [
-      ...['--import', 'tsx', 'test/simulations/life/run.ts', '--days', String(days)],
+      ...['test/simulations/life/run.ts', '--days', String(days)],
       ...['--runs', String(size), '--seed', String(first(round))],
     ],
   }

@@ -7,10 +7,10 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { hostname } from 'node:os'
 import { basename, delimiter, resolve } from 'node:path'
 import * as v from 'valibot'
-import { assertDefined } from '../../src/base/assert.js'
-import type { Servers } from '../requests/comparison.js'
-import { getHost, REPLICATION_FACTOR, SEEDS } from './system.js'
-import type { MemberState, NodeName, System, View } from './system.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import type { Servers } from '../requests/comparison.ts'
+import { getHost, REPLICATION_FACTOR, SEEDS } from './system.ts'
+import type { MemberState, NodeName, System, View } from './system.ts'
 
 /** The newest Java that Cassandra 5.0 supports. It does not start on Java 25. */
 const JAVA_VERSION = 17

@@ -1,9 +1,9 @@
 /** The processes of one cluster, and the ring on which they are expected to agree. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
-import { errorMessage } from '../../src/base/error-details.js'
-import { Processes } from '../processes.js'
-import { getHost, SEEDS, type NodeName, type System } from './system.js'
+import { errorMessage } from '../../src/base/error-details.ts'
+import { Processes } from '../processes.ts'
+import { getHost, SEEDS, type NodeName, type System } from './system.ts'
 
 export const STEP_TIMEOUT_MS = 180_000
 /** A longer wait is polled less often, because each poll costs the nodes CPU time. */

@@ -1,12 +1,12 @@
 /** Takes one cluster through a join, two failures and a departure, and prints the time of each. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { assertDefined } from '../../src/base/assert.js'
-import { errorMessage } from '../../src/base/error-details.js'
-import { awaitWithTimeout } from '../../test/harness/until.js'
-import { printRecord } from '../publish/records.js'
-import { runLoad } from '../requests/comparison.js'
-import { STEP_TIMEOUT_MS, type Cluster } from './cluster.js'
-import type { NodeName } from './system.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { errorMessage } from '../../src/base/error-details.ts'
+import { awaitWithTimeout } from '../../test/harness/until.ts'
+import { printRecord } from '../publish/records.ts'
+import { runLoad } from '../requests/comparison.ts'
+import { STEP_TIMEOUT_MS, type Cluster } from './cluster.ts'
+import type { NodeName } from './system.ts'
 
 const DATA_SET = { rows: 2000, valueBytes: 1000 }
 /** With more, the first writes to a JVM that has just started can time out. */

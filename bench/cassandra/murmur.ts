@@ -1,9 +1,9 @@
 /** Runs agents with the built-in store and default settings, and controls them through the API. */
 import { join } from 'node:path'
-import { callAgent } from '../../src/cli/client/api.js'
-import type { NodeStatus } from '../../src/reports/status.js'
-import { describeServers, type Servers } from '../requests/comparison.js'
-import { createBenchKeyspace } from '../requests/keyspace.js'
+import { callAgent } from '../../src/cli/client/api.ts'
+import type { NodeStatus } from '../../src/reports/status.ts'
+import { describeServers, type Servers } from '../requests/comparison.ts'
+import { createBenchKeyspace } from '../requests/keyspace.ts'
 import {
   getHost,
   SEEDS,
@@ -11,7 +11,7 @@ import {
   type NodeName,
   type System,
   type View,
-} from './system.js'
+} from './system.ts'
 
 const CLI_PATH = join(import.meta.dirname, '../../dist/murmur.js')
 

@@ -3,10 +3,10 @@
  * exits, the kernel kills the nodes.
  */
 import { execFileSync } from 'node:child_process'
-import { Cassandra } from './cassandra.js'
-import { Cluster } from './cluster.js'
-import { measureMembership } from './membership.js'
-import { Murmur } from './murmur.js'
+import { Cassandra } from './cassandra.ts'
+import { Cluster } from './cluster.ts'
+import { measureMembership } from './membership.ts'
+import { Murmur } from './murmur.ts'
 
 if (process.pid !== 1) throw new Error('Run bench/cassandra.ts, which creates the namespaces.')
 execFileSync('ip', ['link', 'set', 'lo', 'up'])

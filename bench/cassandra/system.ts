@@ -1,6 +1,6 @@
 /** What the benchmark needs from each of the two systems. */
-import type { Servers } from '../requests/comparison.js'
-import type { VoterName } from '../requests/voters.js'
+import type { Servers } from '../requests/comparison.ts'
+import type { VoterName } from '../requests/voters.ts'
 
 export type NodeName = VoterName
 

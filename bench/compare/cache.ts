@@ -4,9 +4,9 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { transformSync } from 'esbuild'
 import { writeAtomically } from '../../scripts/files.mjs'
-import { ROOT } from './run-build.js'
-import type { Measures } from './situation.js'
-import type { RunRequest } from './worker.js'
+import { ROOT } from './run-build.ts'
+import type { Measures } from './situation.ts'
+import type { RunRequest } from './worker.ts'
 
 export class ResultCache {
   private readonly folder: string

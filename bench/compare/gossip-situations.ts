@@ -1,6 +1,6 @@
 /** The situations of gossip alone: every event under every lasting condition, and routines in a large cluster. */
-import type { Millis } from '../../src/base/machine.js'
-import type { Expectation, GossipSituation } from './situation.js'
+import type { Millis } from '../../src/base/machine.ts'
+import type { Expectation, GossipSituation } from './situation.ts'
 
 /** Late enough for the failure detectors to have adapted to the condition. */
 const EVENT_AT_MS: Millis = 90_000

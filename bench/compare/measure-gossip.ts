@@ -2,10 +2,10 @@
  * Runs a gossip situation, and computes its measures from the nodes' events. The simulator's own
  * measures and checks are not used, because their definitions differ between builds.
  */
-import { parseGossipScenario } from '../../simulations/command/gossip-file.js'
-import { GossipRun } from '../../simulations/scenarios/run.js'
-import type { Millis } from '../../src/base/machine.js'
-import type { Expectation, GossipSituation, Measures } from './situation.js'
+import { parseGossipScenario } from '../../simulations/command/gossip-file.ts'
+import { GossipRun } from '../../simulations/scenarios/run.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import type { Expectation, GossipSituation, Measures } from './situation.ts'
 
 /** What an observer reports about a member. */
 export interface Observation {

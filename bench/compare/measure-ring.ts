@@ -2,17 +2,17 @@
  * Runs a ring situation under a fixed load at QUORUM, and measures what the client, the operator
  * and the network see. No operator helps, so a change that needs help does not finish.
  */
-import { isDataFrame } from '../../simulations/swarm/ring/simulated-parts/frames.js'
-import { RingCluster } from '../../simulations/swarm/ring/ring-cluster.js'
-import { performAction, type RingAction } from '../../simulations/swarm/ring/ring-scenario.js'
-import { setUpRing } from '../../simulations/swarm/ring/ring-setup.js'
+import { isDataFrame } from '../../simulations/swarm/ring/simulated-parts/frames.ts'
+import { RingCluster } from '../../simulations/swarm/ring/ring-cluster.ts'
+import { performAction, type RingAction } from '../../simulations/swarm/ring/ring-scenario.ts'
+import { setUpRing } from '../../simulations/swarm/ring/ring-setup.ts'
 import {
   applyRowFault,
   isRowFault,
-} from '../../simulations/swarm/ring/simulated-parts/row-faults.js'
-import { parseRingScenario } from '../../simulations/command/ring-file.js'
-import type { Millis } from '../../src/base/machine.js'
-import type { Measures, RingSituation } from './situation.js'
+} from '../../simulations/swarm/ring/simulated-parts/row-faults.ts'
+import { parseRingScenario } from '../../simulations/command/ring-file.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import type { Measures, RingSituation } from './situation.ts'
 
 const REQUEST_INTERVAL_MS: Millis = 200
 /** Odd, so that each key is both written and read. */

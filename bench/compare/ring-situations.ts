@@ -2,9 +2,9 @@
  * The situations of a ring with rows: every change under every fault. Each of three racks holds one
  * replica of a row, and only nodes of the third rack fail, so every row keeps a quorum.
  */
-import type { Millis } from '../../src/base/machine.js'
-import { createDelay, nameNodes } from './gossip-situations.js'
-import type { RingSituation } from './situation.js'
+import type { Millis } from '../../src/base/machine.ts'
+import { createDelay, nameNodes } from './gossip-situations.ts'
+import type { RingSituation } from './situation.ts'
 
 const SEED_COUNT = 4
 const INITIAL_SIZE = 6

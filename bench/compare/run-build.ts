@@ -5,8 +5,8 @@ import { availableParallelism, tmpdir } from 'node:os'
 import { basename, join, relative, resolve, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
-import type { RunResult } from './situation.js'
-import type { RunRequest } from './worker.js'
+import type { RunResult } from './situation.ts'
+import type { RunRequest } from './worker.ts'
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const WORKER = join(ROOT, 'bench/compare/worker.ts')
@@ -54,7 +54,7 @@ async function bundleWorker(checkout: string, outfile: string): Promise<void> {
         setup: (plugin) =>
           plugin.onResolve({ filter: /^\.\.\/\.\.\// }, ({ path, resolveDir }) => {
             if (resolveDir !== resolve(WORKER, '..')) return undefined
-            const source = relative(ROOT, resolve(resolveDir, path)).replace(/\.js$/, '.ts')
+            const source = relative(ROOT, resolve(resolveDir, path))
             return { path: findSource(checkout, source) }
           }),
       },

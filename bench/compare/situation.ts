@@ -1,5 +1,5 @@
 /** What a comparison runs and measures, as plain data that can be sent to a worker and hashed. */
-import type { Millis } from '../../src/base/machine.js'
+import type { Millis } from '../../src/base/machine.ts'
 
 /** Each observer must learn something about each of the members. */
 export interface Expectation {

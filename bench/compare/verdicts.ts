@@ -1,5 +1,5 @@
 /** Decides which measures differ between two builds by more than chance. */
-import { MEASURES, type MeasureName, type Measures, type RunResult } from './situation.js'
+import { MEASURES, type MeasureName, type Measures, type RunResult } from './situation.ts'
 
 const MIN_RELATIVE_DIFFERENCE = 0.15
 /** More than the usual three, because as few as four runs estimate the variance. */

@@ -1,7 +1,7 @@
 /** A child process that runs situations. It is bundled with the simulator of one build. */
-import { measureGossip } from './measure-gossip.js'
-import { measureRing } from './measure-ring.js'
-import type { RunResult, Situation } from './situation.js'
+import { measureGossip } from './measure-gossip.ts'
+import { measureRing } from './measure-ring.ts'
+import type { RunResult, Situation } from './situation.ts'
 
 export interface RunRequest {
   readonly situation: Situation

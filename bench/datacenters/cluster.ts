@@ -7,8 +7,8 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import * as v from 'valibot'
-import { Processes } from '../processes.js'
-import { getHostAddress, getNamespace } from './network.js'
+import { Processes } from '../processes.ts'
+import { getHostAddress, getNamespace } from './network.ts'
 
 const JOIN_TOKEN_FILE = 'join-token'
 const WAIT_TIMEOUT_MS = 240_000

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
-import { request, waitFor } from './cluster.js'
+import { request, waitFor } from './cluster.ts'
 
 const ROWS_PER_BATCH = 200
 /** The API's default. */

@@ -4,11 +4,11 @@
  * vde-switch and vde-wirefilter.
  *
  *   npm run soak -- datacenters
- *   node --import tsx bench/datacenters/procedures.ts [retire] [tie-breaker] [lose-quorum]
+ *   node bench/datacenters/procedures.ts [retire] [tie-breaker] [lose-quorum]
  */
 import { join } from 'node:path'
-import { runIsolated } from '../isolation.js'
-import { checkPrerequisites } from './network.js'
+import { runIsolated } from '../isolation.ts'
+import { checkPrerequisites } from './network.ts'
 
 const SEQUENCES = ['retire', 'tie-breaker', 'lose-quorum']
 const selected = process.argv.length > 2 ? process.argv.slice(2) : SEQUENCES

@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { assertDefined } from '../../src/base/assert.js'
-import { LabCluster, listAgents, request, tryLock, waitFor, waitUntilDown } from './cluster.js'
-import { findLostRows, importRows, writeAtRate, type Row } from './load.js'
-import { createNetwork, cutLink, restoreLink } from './network.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { LabCluster, listAgents, request, tryLock, waitFor, waitUntilDown } from './cluster.ts'
+import { findLostRows, importRows, writeAtRate, type Row } from './load.ts'
+import { createNetwork, cutLink, restoreLink } from './network.ts'
 
 const TIE_BREAKER = 'c1'
 const SECOND_DATACENTER = listAgents(2)

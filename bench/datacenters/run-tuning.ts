@@ -2,12 +2,12 @@
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
-import { at } from '../../src/base/assert.js'
-import { tryParseJson } from '../../src/base/json.js'
-import { Random } from '../../src/base/random.js'
-import { printRecord } from '../publish/records.js'
-import { LabCluster, listAgents, request, waitFor } from './cluster.js'
-import { createNetwork } from './network.js'
+import { at } from '../../src/base/assert.ts'
+import { tryParseJson } from '../../src/base/json.ts'
+import { Random } from '../../src/base/random.ts'
+import { printRecord } from '../publish/records.ts'
+import { LabCluster, listAgents, request, waitFor } from './cluster.ts'
+import { createNetwork } from './network.ts'
 
 /** The round trips are 70, 120 and 150 ms. The prediction assumes 120 ms for the last. */
 const UPLINK_ROUND_TRIPS_MS = [40, 100, 200]

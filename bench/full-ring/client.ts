@@ -4,10 +4,10 @@ import { request, type IncomingMessage } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
-import { at } from '../../src/base/assert.js'
-import { errorMessage } from '../../src/base/error-details.js'
-import type { Ring } from './ring.js'
-import { createValue, formatKey } from './rows.js'
+import { at } from '../../src/base/assert.ts'
+import { errorMessage } from '../../src/base/error-details.ts'
+import type { Ring } from './ring.ts'
+import { createValue, formatKey } from './rows.ts'
 
 const REQUEST_INTERVAL_MS = 20
 const REQUESTS_PER_WRITE = 5

@@ -4,11 +4,11 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
-import { readCpuMillis, readWrittenBytes } from '../proc.js'
-import { readMemoryMib } from '../requests/comparison.js'
-import { sendRequest } from './client.js'
-import type { AgentName, Ring } from './ring.js'
-import { MIB } from './rows.js'
+import { readCpuMillis, readWrittenBytes } from '../proc.ts'
+import { readMemoryMib } from '../requests/comparison.ts'
+import { sendRequest } from './client.ts'
+import type { AgentName, Ring } from './ring.ts'
+import { MIB } from './rows.ts'
 
 const PROCESS_INTERVAL_MS = 100
 const DISK_INTERVAL_MS = 2000

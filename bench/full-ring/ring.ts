@@ -3,9 +3,9 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { getRowsDirectory } from '../../src/agent/disk/rows-directory.js'
-import { callAgent } from '../../src/cli/client/api.js'
-import { Processes } from '../processes.js'
+import { getRowsDirectory } from '../../src/agent/disk/rows-directory.ts'
+import { callAgent } from '../../src/cli/client/api.ts'
+import { Processes } from '../processes.ts'
 
 export type AgentName = `n${number}`
 

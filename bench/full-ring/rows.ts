@@ -2,14 +2,14 @@
 import { ClassicLevel } from 'classic-level'
 import { randomBytes, randomInt } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { writeBatch, type LevelDatabase } from '../../src/agent/disk/level-binding.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { withChecksum } from '../../src/features/kv/agent/checksummed-storage.js'
-import { HEALED, writeHealingProgress } from '../../src/features/kv/agent/healing-record.js'
-import { LevelStorage } from '../../src/features/kv/agent/level-storage.js'
-import { ALL_ROWS, decodeRowEntry, encodeRowKey, type Row } from '../../src/features/kv/core/row.js'
-import { encodeRowVersion } from '../../src/features/kv/core/version.js'
-import { tokenOf } from '../../src/ring/token.js'
+import { writeBatch, type LevelDatabase } from '../../src/agent/disk/level-binding.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { withChecksum } from '../../src/features/kv/agent/checksummed-storage.ts'
+import { HEALED, writeHealingProgress } from '../../src/features/kv/agent/healing-record.ts'
+import { LevelStorage } from '../../src/features/kv/agent/level-storage.ts'
+import { ALL_ROWS, decodeRowEntry, encodeRowKey, type Row } from '../../src/features/kv/core/row.ts'
+import { encodeRowVersion } from '../../src/features/kv/core/version.ts'
+import { tokenOf } from '../../src/ring/token.ts'
 
 export const MIB = 2 ** 20
 export const VALUE_BYTES = 4000

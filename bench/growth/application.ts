@@ -1,13 +1,13 @@
 /** The process that embeds the agents of a suite, and makes the calls of the library and the client. */
 import { writeFileSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'
-import { assertDefined, at } from '../../src/base/assert.js'
-import { errorMessage } from '../../src/base/error-details.js'
-import { Client } from '../../src/client/client.js'
-import { runAgent, type Agent } from '../../src/index.js'
-import { until } from '../../test/harness/until.js'
-import { API, type Application, type Call, type Sizes } from './suite.js'
-import { SUITES } from './suites.js'
+import { assertDefined, at } from '../../src/base/assert.ts'
+import { errorMessage } from '../../src/base/error-details.ts'
+import { Client } from '../../src/client/client.ts'
+import { runAgent, type Agent } from '../../src/index.ts'
+import { until } from '../../test/harness/until.ts'
+import { API, type Application, type Call, type Sizes } from './suite.ts'
+import { SUITES } from './suites.ts'
 
 export type ApplicationRequest =
   | { readonly kind: 'start'; readonly settings: readonly Readonly<Record<string, unknown>>[] }

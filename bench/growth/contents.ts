@@ -1,6 +1,6 @@
 /** What the suites store and publish. Cases use the first keyspace, service and tag. */
-import { TAG_METADATA_PREFIX } from '../../src/gossip/tags.js'
-import { range } from './suite.js'
+import { TAG_METADATA_PREFIX } from '../../src/gossip/tags.ts'
+import { range } from './suite.ts'
 
 export const VALUE = 'x'.repeat(100)
 

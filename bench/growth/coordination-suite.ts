@@ -2,12 +2,12 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { Server } from 'socket.io'
-import { at } from '../../src/base/assert.js'
-import { createAdapter } from '../../src/features/channels/agent/socket-io.js'
-import { until } from '../../test/harness/until.js'
-import { VALUE } from './contents.js'
-import { RING_SIZE, startRing } from './real-ring.js'
-import { createCaseBuilders, range, single, type Application, type Suite } from './suite.js'
+import { at } from '../../src/base/assert.ts'
+import { createAdapter } from '../../src/features/channels/agent/socket-io.ts'
+import { until } from '../../test/harness/until.ts'
+import { VALUE } from './contents.ts'
+import { RING_SIZE, startRing } from './real-ring.ts'
+import { createCaseBuilders, range, single, type Application, type Suite } from './suite.ts'
 
 const BYTES = Buffer.from(VALUE)
 

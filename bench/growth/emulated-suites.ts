@@ -1,10 +1,10 @@
 /** The suites of one real agent among emulated members: everything that describes a cluster. */
-import { hashRing } from '../../src/ring/hash-ring.js'
-import { until } from '../../test/harness/until.js'
-import { AGENT_ADDRESS, CLUSTER, emulatedAddress } from '../size/emulated-cluster.js'
-import { listServices, listTags } from './contents.js'
-import { API, CONSUL, createCaseBuilders, DNS_PORT, queryDns, range, request } from './suite.js'
-import type { Case, Suite } from './suite.js'
+import { hashRing } from '../../src/ring/hash-ring.ts'
+import { until } from '../../test/harness/until.ts'
+import { AGENT_ADDRESS, CLUSTER, emulatedAddress } from '../size/emulated-cluster.ts'
+import { listServices, listTags } from './contents.ts'
+import { API, CONSUL, createCaseBuilders, DNS_PORT, queryDns, range, request } from './suite.ts'
+import type { Case, Suite } from './suite.ts'
 
 type Limit = 'members' | 'hosts' | 'tokens' | 'keyspaces' | 'services' | 'tags'
 const { http, consul, command, dns, library, client, idle } = createCaseBuilders<Limit>()

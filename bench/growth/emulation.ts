@@ -1,14 +1,14 @@
 /** The process that emulates the other members of a large ring. They publish what agents with a store do. */
 import * as v from 'valibot'
-import * as keys from '../../src/base/metadata-keys.js'
-import { encodeLoad, hashKeyspace } from '../../src/cluster/changes/wire/load-metadata.js'
-import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
-import { encodeRepairMetadata, MAX_REPORTED_KEYSPACES } from '../../src/reports/repair-metadata.js'
-import { encodeRequestRate } from '../../src/reports/request-rate.js'
-import { encodeServices } from '../../src/reports/service-metadata.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { EmulatedCluster } from '../size/emulated-cluster.js'
-import { listKeyspaces, listServices, listTags } from './contents.js'
+import * as keys from '../../src/base/metadata-keys.ts'
+import { encodeLoad, hashKeyspace } from '../../src/cluster/changes/wire/load-metadata.ts'
+import { getKeyspaceLabel } from '../../src/cluster/record/record.ts'
+import { encodeRepairMetadata, MAX_REPORTED_KEYSPACES } from '../../src/reports/repair-metadata.ts'
+import { encodeRequestRate } from '../../src/reports/request-rate.ts'
+import { encodeServices } from '../../src/reports/service-metadata.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { EmulatedCluster } from '../size/emulated-cluster.ts'
+import { listKeyspaces, listServices, listTags } from './contents.ts'
 
 const KEYSPACE_BYTES = 1_000_000
 

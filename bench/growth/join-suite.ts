@@ -1,7 +1,7 @@
 /** The suite of what operators watch during a movement. */
-import { until } from '../../test/harness/until.js'
-import { createKeyspaces, getRingSettings, RING_SIZE, startRing } from './real-ring.js'
-import { createCaseBuilders, type Suite } from './suite.js'
+import { until } from '../../test/harness/until.ts'
+import { createKeyspaces, getRingSettings, RING_SIZE, startRing } from './real-ring.ts'
+import { createCaseBuilders, type Suite } from './suite.ts'
 
 const { command, http, idle } = createCaseBuilders<'keyspaces'>()
 

@@ -2,9 +2,9 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { VALUE } from './contents.js'
-import { createKeyspaces, startRing } from './real-ring.js'
-import { createCaseBuilders, range, single, type Suite } from './suite.js'
+import { VALUE } from './contents.ts'
+import { createKeyspaces, startRing } from './real-ring.ts'
+import { createCaseBuilders, range, single, type Suite } from './suite.ts'
 
 const ROWS_AT_ONCE = 1000
 const REPAIR_ROUNDS = 40

@@ -1,8 +1,8 @@
 /** Measures the cost of one call of a case. */
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Subject } from './subject.js'
-import type { Case, Sizes } from './suite.js'
+import type { Subject } from './subject.ts'
+import type { Case, Sizes } from './suite.ts'
 
 /** A sample has as many calls as take this much CPU time. */
 const SAMPLE_MS = 8

@@ -1,9 +1,9 @@
 /** The ring of three real agents on which the suites of rows, locks and stores run. */
-import { at } from '../../src/base/assert.js'
-import { until } from '../../test/harness/until.js'
-import { listKeyspaces } from './contents.js'
-import type { Subject } from './subject.js'
-import { API, CONSUL, range, type Application } from './suite.js'
+import { at } from '../../src/base/assert.ts'
+import { until } from '../../test/harness/until.ts'
+import { listKeyspaces } from './contents.ts'
+import type { Subject } from './subject.ts'
+import { API, CONSUL, range, type Application } from './suite.ts'
 
 export const RING_SIZE = 3
 /** Below the limit of pending change requests. */

@@ -5,14 +5,14 @@
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { errorMessage } from '../../src/base/error-details.js'
-import { Random } from '../../src/base/random.js'
-import { listGrowthRows } from '../publish/growth-table.js'
-import { printRecord, type RecordOf } from '../publish/records.js'
-import { measureCase, withProfile, type Cost } from './measure.js'
-import { Subject } from './subject.js'
-import type { Sizes, Suite } from './suite.js'
-import { SUITES } from './suites.js'
+import { errorMessage } from '../../src/base/error-details.ts'
+import { Random } from '../../src/base/random.ts'
+import { listGrowthRows } from '../publish/growth-table.ts'
+import { printRecord, type RecordOf } from '../publish/records.ts'
+import { measureCase, withProfile, type Cost } from './measure.ts'
+import { Subject } from './subject.ts'
+import type { Sizes, Suite } from './suite.ts'
+import { SUITES } from './suites.ts'
 
 const RunOptions = v.object({
   seed: v.number(),

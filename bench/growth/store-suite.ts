@@ -2,12 +2,12 @@
 import type { ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { assertDefined } from '../../src/base/assert.js'
-import { until } from '../../test/harness/until.js'
-import { VALUE } from './contents.js'
-import { createKeyspaces, getApi, RING_SIZE, startRing } from './real-ring.js'
-import { PROGRAMS, type Subject } from './subject.js'
-import { createCaseBuilders, range, request, single, type Suite } from './suite.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { until } from '../../test/harness/until.ts'
+import { VALUE } from './contents.ts'
+import { createKeyspaces, getApi, RING_SIZE, startRing } from './real-ring.ts'
+import { PROGRAMS, type Subject } from './subject.ts'
+import { createCaseBuilders, range, request, single, type Suite } from './suite.ts'
 
 /** Far shorter than the gap between two routine rounds of an agent. */
 const ROUNDS_POLL_MS = 4000

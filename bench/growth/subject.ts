@@ -4,10 +4,10 @@ import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
-import { assertDefined } from '../../src/base/assert.js'
-import { readExactCpuMillis, takePeakMib } from '../proc.js'
-import type { ApplicationRequest } from './application.js'
-import { API } from './suite.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { readExactCpuMillis, takePeakMib } from '../proc.ts'
+import type { ApplicationRequest } from './application.ts'
+import { API } from './suite.ts'
 
 const DIST = join(import.meta.dirname, '../../dist')
 export const PROGRAMS = join(DIST, 'bench/growth')

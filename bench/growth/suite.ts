@@ -2,9 +2,9 @@
 import { createSocket } from 'node:dgram'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as dns from 'dns-packet'
-import type { Client } from '../../src/client/client.js'
-import type { Agent } from '../../src/compose/agent.js'
-import type { Subject } from './subject.js'
+import type { Client } from '../../src/client/client.ts'
+import type { Agent } from '../../src/compose/agent.ts'
+import type { Subject } from './subject.ts'
 
 export const API = '127.0.0.1:7001'
 export const CONSUL = '127.0.0.1:8500'

@@ -1,10 +1,10 @@
 /** All suites of the benchmark, in the order in which they run. */
-import { coordination } from './coordination-suite.js'
-import { fullRing, largeRing } from './emulated-suites.js'
-import { keyValueStore } from './key-value-suite.js'
-import { duringJoin } from './join-suite.js'
-import { externalStore } from './store-suite.js'
-import { createCaseBuilders, type Suite } from './suite.js'
+import { coordination } from './coordination-suite.ts'
+import { fullRing, largeRing } from './emulated-suites.ts'
+import { keyValueStore } from './key-value-suite.ts'
+import { duringJoin } from './join-suite.ts'
+import { externalStore } from './store-suite.ts'
+import { createCaseBuilders, type Suite } from './suite.ts'
 
 const { command } = createCaseBuilders<'nodes'>()
 const STUDY = `${import.meta.dirname}/../../examples/studies/averaging`

@@ -1,7 +1,7 @@
 /**
  * Measures the CPU time that a large ring with a store costs one agent.
  *
- *     node --import tsx bench/large-rings/agent-cost.ts [MEMBERS] [TOKENS]
+ *     node bench/large-rings/agent-cost.ts [MEMBERS] [TOKENS]
  *
  * The simulator's nodes share decoded records and all that is derived from them, so its own speed
  * says nothing about that. This records the inputs of a voter and of another member, and replays each
@@ -12,19 +12,19 @@ import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { deserialize, serialize } from 'node:v8'
-import type { VirtualHost } from '../../simulations/engine/host.js'
-import { createWorldWithRing, rackForIndex } from '../../simulations/engine/preloaded-ring.js'
-import { runTimedStreams } from '../../simulations/engine/timed-streams.js'
-import type { World } from '../../simulations/engine/world.js'
-import { assertDefined } from '../../src/base/assert.js'
-import type { Millis } from '../../src/base/machine.js'
-import { Random } from '../../src/base/random.js'
-import { NO_RING_OR_LOCKS, restoreRingAndLocks } from '../../src/node/restored-state.js'
-import type { NodeOptions } from '../../src/node/node-components.js'
-import { Node } from '../../src/node/node.js'
-import { setSha256Implementation } from '../../src/cluster/record/digest.js'
-import type { RingRecord } from '../../src/cluster/record/record.js'
-import { restoreGossipState } from '../../src/gossip/table/persisted-state.js'
+import type { VirtualHost } from '../../simulations/engine/host.ts'
+import { createWorldWithRing, rackForIndex } from '../../simulations/engine/preloaded-ring.ts'
+import { runTimedStreams } from '../../simulations/engine/timed-streams.ts'
+import type { World } from '../../simulations/engine/world.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import { Random } from '../../src/base/random.ts'
+import { NO_RING_OR_LOCKS, restoreRingAndLocks } from '../../src/node/restored-state.ts'
+import type { NodeOptions } from '../../src/node/node-components.ts'
+import { Node } from '../../src/node/node.ts'
+import { setSha256Implementation } from '../../src/cluster/record/digest.ts'
+import type { RingRecord } from '../../src/cluster/record/record.ts'
+import { restoreGossipState } from '../../src/gossip/table/persisted-state.ts'
 
 const INPUT_METHODS = ['receive', 'command', 'stored', 'closed', 'wake'] as const
 /** Long enough for the cleanup that follows an epoch. */

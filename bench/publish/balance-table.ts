@@ -1,7 +1,7 @@
 /** The table of a ring's balance over its life, with a column for each group of settings. */
-import { formatCount, formatNumber, NOT_MEASURED } from './cells.js'
-import type { RecordOf } from './records.js'
-import type { Results } from './results.js'
+import { formatCount, formatNumber, NOT_MEASURED } from './cells.ts'
+import type { RecordOf } from './records.ts'
+import type { Results } from './results.ts'
 
 export function balance(results: Results): string[][] {
   const commit = results.parts.get('balance')?.build.commit ?? NOT_MEASURED

@@ -1,6 +1,6 @@
 /** Formats the cells of the tables. A quantity that both pages show has one function here. */
-import { median } from '../statistics.js'
-import type { Results } from './results.js'
+import { median } from '../statistics.ts'
+import type { Results } from './results.ts'
 
 export const NOT_MEASURED = 'not measured'
 

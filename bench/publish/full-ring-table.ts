@@ -1,8 +1,8 @@
 /** The table of a full ring, with a column for each step. */
-import { formatCount, formatNumber, NOT_MEASURED } from './cells.js'
-import type { PartName } from './parts.js'
-import { FULL_RING_STEPS, type RecordOf } from './records.js'
-import type { Results } from './results.js'
+import { formatCount, formatNumber, NOT_MEASURED } from './cells.ts'
+import type { PartName } from './parts.ts'
+import { FULL_RING_STEPS, type RecordOf } from './records.ts'
+import type { Results } from './results.ts'
 
 type Step = RecordOf<'full-ring'>
 

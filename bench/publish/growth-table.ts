@@ -1,7 +1,7 @@
 /** The table of the cases whose cost grows fastest, compared with their job. */
-import { formatCount, formatNumber } from './cells.js'
-import type { RecordOf } from './records.js'
-import type { Results } from './results.js'
+import { formatCount, formatNumber } from './cells.ts'
+import type { RecordOf } from './records.ts'
+import type { Results } from './results.ts'
 
 const PUBLISHED_ROWS = 15
 

@@ -1,8 +1,8 @@
 /** The table of a join beside clients, with a row for each limit and load. */
-import { median } from '../statistics.js'
-import { formatCount, formatSamples, NOT_MEASURED } from './cells.js'
-import { JOIN_CASES } from './records.js'
-import type { Results } from './results.js'
+import { median } from '../statistics.ts'
+import { formatCount, formatSamples, NOT_MEASURED } from './cells.ts'
+import { JOIN_CASES } from './records.ts'
+import type { Results } from './results.ts'
 
 export function joinBesideClients(results: Results): string[][] {
   const commit = results.parts.get('join')?.build.commit

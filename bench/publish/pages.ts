@@ -1,7 +1,7 @@
 /** Puts the tables into the pages. Each follows a comment such as `<!-- bench:idle -->`. */
-import { assertDefined } from '../../src/base/assert.js'
-import type { Results } from './results.js'
-import { TABLES, type Table } from './tables.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import type { Results } from './results.ts'
+import { TABLES, type Table } from './tables.ts'
 
 export const PAGES = ['docs/benchmarks.md', 'README.md']
 

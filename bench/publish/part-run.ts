@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { createInterface } from 'node:readline'
-import type { Provenance } from './provenance.js'
+import type { Provenance } from './provenance.ts'
 
 export class PartRun {
   readonly failures: string[] = []

@@ -1,7 +1,7 @@
 /** The published benchmarks. Each part has one file of results, and measures both sides of its comparison. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { bundleScript } from '../bundle.js'
-import type { PartRun } from './part-run.js'
+import { bundleScript } from '../bundle.ts'
+import type { PartRun } from './part-run.ts'
 
 const CLUSTER_SIZES = ['10000', '1000', '100', '10']
 /** Keeps the start of one process, which is measured, from competing with that of the next. */
@@ -84,7 +84,7 @@ function runPython(run: PartRun, name: string, ...args: readonly string[]): Prom
 }
 
 function runScript(run: PartRun, name: string, ...args: readonly string[]): Promise<void> {
-  const command = ['--import', 'tsx', `bench/${name}.ts`, ...args]
+  const command = [`bench/${name}.ts`, ...args]
   return run.execute([name, ...args].join(' '), process.execPath, command)
 }
 

@@ -2,9 +2,9 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import * as v from 'valibot'
-import type { PartName } from './parts.js'
-import { Provenance } from './provenance.js'
-import { RECORDS, type RecordKind, type RecordOf } from './records.js'
+import type { PartName } from './parts.ts'
+import { Provenance } from './provenance.ts'
+import { RECORDS, type RecordKind, type RecordOf } from './records.ts'
 
 export const RESULTS_FOLDER = 'bench/results'
 /**

@@ -1,8 +1,8 @@
 /** The tables of `bench/simulated.ts`. Each names its own commit. */
-import { formatCount, formatNumber, NOT_MEASURED } from './cells.js'
-import { HEAVY_LOSS_CASES, HEAVY_LOSS_PROTOCOLS, type RecordOf } from './records.js'
-import type { Results } from './results.js'
-import type { Table } from './tables.js'
+import { formatCount, formatNumber, NOT_MEASURED } from './cells.ts'
+import { HEAVY_LOSS_CASES, HEAVY_LOSS_PROTOCOLS, type RecordOf } from './records.ts'
+import type { Results } from './results.ts'
+import type { Table } from './tables.ts'
 
 const NOISE_TITLES: Readonly<Record<string, string>> = {
   pauses: 'Two hosts pause',

@@ -1,5 +1,5 @@
 /** The rows of each published table, starting with its header. */
-import { balance } from './balance-table.js'
+import { balance } from './balance-table.ts'
 import {
   detectionTime,
   fleetStart,
@@ -13,15 +13,15 @@ import {
   requestRate,
   ringStep,
   type Cell,
-} from './cells.js'
-import { fullRing } from './full-ring-table.js'
-import { growth } from './growth-table.js'
-import { joinBesideClients } from './join-table.js'
-import type { PartName } from './parts.js'
-import type { RecordOf } from './records.js'
-import type { Results, SavedPart } from './results.js'
-import { heavyLoss, noise } from './simulated-tables.js'
-import { tuning } from './tuning-table.js'
+} from './cells.ts'
+import { fullRing } from './full-ring-table.ts'
+import { growth } from './growth-table.ts'
+import { joinBesideClients } from './join-table.ts'
+import type { PartName } from './parts.ts'
+import type { RecordOf } from './records.ts'
+import type { Results, SavedPart } from './results.ts'
+import { heavyLoss, noise } from './simulated-tables.ts'
+import { tuning } from './tuning-table.ts'
 
 export type Table = readonly (readonly string[])[]
 

@@ -1,7 +1,7 @@
 /** The table that compares the predictions of `murmur simulate cluster` with real agents. */
-import { formatNumber, NOT_MEASURED } from './cells.js'
-import type { RecordOf } from './records.js'
-import type { Results } from './results.js'
+import { formatNumber, NOT_MEASURED } from './cells.ts'
+import type { RecordOf } from './records.ts'
+import type { Results } from './results.ts'
 
 const THRESHOLDS = [8, 16]
 

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import * as v from 'valibot'
-import { buildGoClient } from './etcd.js'
-import type { VoterCluster } from './voters.js'
+import { buildGoClient } from './etcd.ts'
+import type { VoterCluster } from './voters.ts'
 
 const run = promisify(execFile)
 

@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import * as v from 'valibot'
-import { freeBasePort } from '../../test/harness/live-cluster.js'
-import { until } from '../../test/harness/until.js'
-import { Processes } from '../processes.js'
-import type { LockCounts, LockMeasurement } from './taking.js'
+import { freeBasePort } from '../../test/harness/live-cluster.ts'
+import { until } from '../../test/harness/until.ts'
+import { Processes } from '../processes.ts'
+import type { LockCounts, LockMeasurement } from './taking.ts'
 
 const run = promisify(execFile)
 

@@ -1,7 +1,7 @@
 /** The keyspace that the request benchmarks fill with rows. */
-import { callAgent } from '../../src/cli/client/api.js'
-import { until } from '../../test/harness/until.js'
-import type { VoterCluster, VoterName } from './voters.js'
+import { callAgent } from '../../src/cli/client/api.ts'
+import { until } from '../../test/harness/until.ts'
+import type { VoterCluster, VoterName } from './voters.ts'
 
 /** Creates the keyspace `bench`, and waits until all agents have it. */
 export async function createBenchKeyspace(

@@ -4,13 +4,13 @@
  * clientv3/concurrency, which is faster than the JSON gateway.
  */
 import { join } from 'node:path'
-import { at } from '../../src/base/assert.js'
-import { printRecord } from '../publish/records.js'
-import { median } from '../statistics.js'
-import { withClient } from './comparison.js'
-import { Etcd } from './etcd.js'
-import { measureLocks, type LockCounts, type LockMeasurement } from './taking.js'
-import { VoterCluster } from './voters.js'
+import { at } from '../../src/base/assert.ts'
+import { printRecord } from '../publish/records.ts'
+import { median } from '../statistics.ts'
+import { withClient } from './comparison.ts'
+import { Etcd } from './etcd.ts'
+import { measureLocks, type LockCounts, type LockMeasurement } from './taking.ts'
+import { VoterCluster } from './voters.ts'
 
 const COUNTS: LockCounts = { before: 500, alone: 500, together: 1000 }
 

@@ -1,7 +1,7 @@
 /** Measures the reads of the Node.js client with each of its transports. */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import { bundleScript } from '../bundle.js'
+import { bundleScript } from '../bundle.ts'
 
 const TRANSPORTS = ['fetch', 'node:http']
 

@@ -3,7 +3,7 @@
  * Last, measures the Node.js client.
  */
 import { join } from 'node:path'
-import { printRecord } from '../publish/records.js'
+import { printRecord } from '../publish/records.ts'
 import {
   describeServers,
   loadRows,
@@ -11,11 +11,11 @@ import {
   runLoad,
   withClient,
   type Servers,
-} from './comparison.js'
-import { Etcd } from './etcd.js'
-import { createBenchKeyspace } from './keyspace.js'
-import { measureNodeClient } from './node-client.js'
-import { VoterCluster } from './voters.js'
+} from './comparison.ts'
+import { Etcd } from './etcd.ts'
+import { createBenchKeyspace } from './keyspace.ts'
+import { measureNodeClient } from './node-client.ts'
+import { VoterCluster } from './voters.ts'
 
 /** Small enough that several clusters are loaded and measured within minutes. */
 const DATA_SET = { rows: 20_000, valueBytes: 1000 }

@@ -4,8 +4,8 @@
  */
 import { randomInt } from 'node:crypto'
 import * as v from 'valibot'
-import { Client } from '../../src/client/index.js'
-import { printRecord, RECORDS } from '../publish/records.js'
+import { Client } from '../../src/client/index.ts'
+import { printRecord, RECORDS } from '../publish/records.ts'
 
 const CONCURRENT_READS = 16
 const READS = 10_000

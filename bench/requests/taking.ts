@@ -1,5 +1,5 @@
 /** The workload for uncontended locks. client/locks.go runs the same workload against etcd. */
-import type { Agent, Lock } from '../../src/index.js'
+import type { Agent, Lock } from '../../src/index.ts'
 
 export interface LockCounts {
   /** Sequential warm-up locks, to open connections, fill caches and trigger JIT compilation. */

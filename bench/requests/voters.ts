@@ -7,11 +7,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { configurationOf, runAgent, type Agent } from '../../src/index.js'
-import { freeBasePort } from '../../test/harness/live-cluster.js'
-import { until } from '../../test/harness/until.js'
-import { readCpuMillis } from '../proc.js'
-import { Processes } from '../processes.js'
+import { configurationOf, runAgent, type Agent } from '../../src/index.ts'
+import { freeBasePort } from '../../test/harness/live-cluster.ts'
+import { until } from '../../test/harness/until.ts'
+import { readCpuMillis } from '../proc.ts'
+import { Processes } from '../processes.ts'
 
 export type VoterName = `n${number}`
 

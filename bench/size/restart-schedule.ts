@@ -2,7 +2,7 @@
  * The restart schedule of the benchmarks in bench/README.md. memberlist/main.go uses the same
  * numbers.
  */
-import type { Millis } from '../../src/base/machine.js'
+import type { Millis } from '../../src/base/machine.ts'
 
 /** A tenth of the nodes restart during this period, at even intervals. */
 export const RESTART_PHASE_MS: Millis = 60_000

@@ -1,8 +1,8 @@
 /** Simulates a whole cluster to measure the mean traffic per node, which checks the emulation. */
-import { World } from '../../simulations/engine/world.js'
-import { at } from '../../src/base/assert.js'
-import type { Millis } from '../../src/base/machine.js'
-import { RESTART_DOWNTIME_MS, scheduleRestarts } from './restart-schedule.js'
+import { World } from '../../simulations/engine/world.ts'
+import { at } from '../../src/base/assert.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import { RESTART_DOWNTIME_MS, scheduleRestarts } from './restart-schedule.ts'
 
 /** Long enough for the liveness connections to open. */
 const WARMUP_MS: Millis = 3000

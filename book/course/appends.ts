@@ -3,9 +3,9 @@
  * the responses and the server's list, so they accept any protocol.
  */
 import * as v from 'valibot'
-import type { Millis } from '../../src/base/machine.js'
-import type { Check, Verdict } from './chapter.js'
-import type { Cluster } from './given/cluster.js'
+import type { Millis } from '../../src/base/machine.ts'
+import type { Check, Verdict } from './chapter.ts'
+import type { Cluster } from './given/cluster.ts'
 
 const SERVER = 'n1'
 const CLIENT = 'n2'

@@ -1,5 +1,5 @@
 /** The ranges of a ring and the moves of their boundaries, for the checks and drafts of chapter 22. */
-import { ringOf, type Member, type Token } from './solution/ring.js'
+import { ringOf, type Member, type Token } from './solution/ring.ts'
 
 export const RING_SIZE = 2 ** 32
 

@@ -1,7 +1,7 @@
 /** The definition of an exercise chapter. Each chapter has a file in `chapters/`. */
-import type { Millis } from '../../src/base/machine.js'
-import type { MakeCluster } from './given/cluster.js'
-import type { Part, Parts, Start } from './given/node.js'
+import type { Millis } from '../../src/base/machine.ts'
+import type { MakeCluster } from './given/cluster.ts'
+import type { Part, Parts, Start } from './given/node.ts'
 
 /** The code under test: the reader's, the book's solution, a skeleton, or the reference. */
 export interface Subject {

@@ -1,7 +1,7 @@
 /** A client workload for the checks: it writes new rows, reads them back, and counts the losses. */
-import { Random } from '../../src/base/random.js'
-import type { Verdict } from './chapter.js'
-import type { Cluster } from './given/cluster.js'
+import { Random } from '../../src/base/random.ts'
+import type { Verdict } from './chapter.ts'
+import type { Cluster } from './given/cluster.ts'
 
 const WRITE_INTERVAL_MS = 40
 

@@ -1,10 +1,10 @@
 /** Runs the reference's WAL contract tests against the reader's log. */
-import type { ContractFixtureFactory } from '../../src/features/kv/core/contract/case.js'
-import { walContract } from '../../src/features/kv/core/contract/wal-contract.js'
-import type { Verdict } from './chapter.js'
-import { Crash } from './given/cluster.js'
-import type { Wal } from './given/log.js'
-import { answerOf } from './waiting.js'
+import type { ContractFixtureFactory } from '../../src/features/kv/core/contract/case.ts'
+import { walContract } from '../../src/features/kv/core/contract/wal-contract.ts'
+import type { Verdict } from './chapter.ts'
+import { Crash } from './given/cluster.ts'
+import type { Wal } from './given/log.ts'
+import { answerOf } from './waiting.ts'
 
 /** @param isTried selects test cases by name */
 export async function keepsContract(

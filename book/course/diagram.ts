@@ -1,6 +1,6 @@
 /** Draws the last messages of a failing run as a sequence diagram, with a column per node. */
-import type { Millis } from '../../src/base/machine.js'
-import type { Message } from './given/cluster.js'
+import type { Millis } from '../../src/base/machine.ts'
+import type { Message } from './given/cluster.ts'
 
 const LINES = 24
 const COLUMNS_MAX = 7

@@ -1,12 +1,12 @@
 /** Draws the figure of an exercise chapter from a run of the given code. */
-import { assertDefined } from '../../src/base/assert.js'
-import type { Chapter, Subject } from './chapter.js'
-import { ofDesign } from './figures/design.js'
-import { ofMembers } from './figures/members.js'
-import { ofRing } from './figures/ring.js'
-import { ofRows } from './figures/rows.js'
-import { ofRunning } from './figures/running.js'
-import { SEED } from './report.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import type { Chapter, Subject } from './chapter.ts'
+import { ofDesign } from './figures/design.ts'
+import { ofMembers } from './figures/members.ts'
+import { ofRing } from './figures/ring.ts'
+import { ofRows } from './figures/rows.ts'
+import { ofRunning } from './figures/running.ts'
+import { SEED } from './report.ts'
 
 const FIGURES = { ...ofDesign, ...ofMembers, ...ofRing, ...ofRows, ...ofRunning }
 

@@ -1,11 +1,11 @@
 /** Scenarios of joins and leaves, used by the checks and the figure of chapter 24. */
-import type { Millis } from '../../src/base/machine.js'
-import { requestChange } from './clients.js'
-import { ringFrom, wordOf, type Proposer, type Ring, type RingMember } from './given/agreed.js'
-import { Mistake, type Cluster, type ClusterOptions, type MakeCluster } from './given/cluster.js'
-import type { Part, Parts } from './given/node.js'
-import { namesIn } from './given/ring.js'
-import { ringOf } from './solution/ring.js'
+import type { Millis } from '../../src/base/machine.ts'
+import { requestChange } from './clients.ts'
+import { ringFrom, wordOf, type Proposer, type Ring, type RingMember } from './given/agreed.ts'
+import { Mistake, type Cluster, type ClusterOptions, type MakeCluster } from './given/cluster.ts'
+import type { Part, Parts } from './given/node.ts'
+import { namesIn } from './given/ring.ts'
+import { ringOf } from './solution/ring.ts'
 
 export const FIVE = ['n1', 'n2', 'n3', 'n4', 'n5']
 

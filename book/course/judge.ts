@@ -1,6 +1,6 @@
 /** Runs the checks of a chapter against an implementation. */
-import type { AnyCheck, Chapter, Subject, Verdict } from './chapter.js'
-import { Crash, Mistake } from './given/cluster.js'
+import type { AnyCheck, Chapter, Subject, Verdict } from './chapter.ts'
+import { Crash, Mistake } from './given/cluster.ts'
 
 export interface Judged {
   readonly check: AnyCheck

@@ -1,8 +1,8 @@
 /** The checks that all failure detectors of chapters 12 to 20 share. */
-import type { Millis } from '../../src/base/machine.js'
-import type { Check } from './chapter.js'
-import type { Cluster } from './given/cluster.js'
-import { repeatIfUnlucky } from './luck.js'
+import type { Millis } from '../../src/base/machine.ts'
+import type { Check } from './chapter.ts'
+import type { Cluster } from './given/cluster.ts'
+import { repeatIfUnlucky } from './luck.ts'
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
 

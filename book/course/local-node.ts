@@ -2,12 +2,12 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { startHost } from './given/host.js'
-import type { NodeEvent } from './given/node.js'
-import { EVENT_PREFIX } from './processes.js'
-import { watchRows, type RowsStored } from './row-watch.js'
-import * as solution from './solution/io.js'
-import { subjectCalled, type Written } from './subjects.js'
+import { startHost } from './given/host.ts'
+import type { NodeEvent } from './given/node.ts'
+import { EVENT_PREFIX } from './processes.ts'
+import { watchRows, type RowsStored } from './row-watch.ts'
+import * as solution from './solution/io.ts'
+import { subjectCalled, type Written } from './subjects.ts'
 
 const [whose = 'mine', dataDir = '', self = '', ...peers] = process.argv.slice(2)
 const written = await subjectCalled(whose)

@@ -2,7 +2,7 @@
  * Repeats a check that a correct solution can fail by chance. A reader cannot change the seed, and
  * would otherwise meet the same bad luck in every later run.
  */
-import type { Check, Subject, Verdict } from './chapter.js'
+import type { Check, Subject, Verdict } from './chapter.ts'
 
 export interface Attempt extends Verdict {
   /** Whether a correct solution sometimes fails in this way. Any other failure is final. */

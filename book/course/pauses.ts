@@ -1,6 +1,6 @@
 /** The run of chapter 19: one member pauses again and again, and a steady one loses power. */
-import type { Millis } from '../../src/base/machine.js'
-import type { Cluster, MakeCluster } from './given/cluster.js'
+import type { Millis } from '../../src/base/machine.ts'
+import type { Cluster, MakeCluster } from './given/cluster.ts'
 
 export const PAUSING = 'n3'
 export const STEADY = 'n7'

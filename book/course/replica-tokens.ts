@@ -1,7 +1,7 @@
 /** The optional allocator of chapter 22, which balances replicas. No module of the node calls it. */
-import { listRanges as rangesOf, RING_SIZE } from './boundaries.js'
-import { tokensFor } from './solution/balance.js'
-import type { Member, Token } from './solution/ring.js'
+import { listRanges as rangesOf, RING_SIZE } from './boundaries.ts'
+import { tokensFor } from './solution/balance.ts'
+import type { Member, Token } from './solution/ring.ts'
 
 const TOKENS_PER_NODE = 16
 

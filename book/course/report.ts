@@ -1,9 +1,9 @@
 /** Runs the checks up to a chapter or the first crash, and formats the report for the reader. */
-import type { Chapter, Subject } from './chapter.js'
-import { diagram } from './diagram.js'
-import type { Cluster, MakeCluster, Message } from './given/cluster.js'
-import { namesIn } from './given/ring.js'
-import { isFailure, judge, linesOf, pointToText, type Judged } from './judge.js'
+import type { Chapter, Subject } from './chapter.ts'
+import { diagram } from './diagram.ts'
+import type { Cluster, MakeCluster, Message } from './given/cluster.ts'
+import { namesIn } from './given/ring.ts'
+import { isFailure, judge, linesOf, pointToText, type Judged } from './judge.ts'
 
 /** The seed of every run in the book, so that all readers see the same numbers. */
 export const SEED = 7

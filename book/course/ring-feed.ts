@@ -1,9 +1,9 @@
 /** Stands in for ring consensus in checks that must control when each node learns of a ring. */
-import { chosen, firstRing, ringFrom, wordOf } from './given/agreed.js'
-import type { Subject } from './chapter.js'
-import type { Cluster } from './given/cluster.js'
-import { Part } from './given/node.js'
-import type * as stagesModule from './solution/stages.js'
+import { chosen, firstRing, ringFrom, wordOf } from './given/agreed.ts'
+import type { Subject } from './chapter.ts'
+import type { Cluster } from './given/cluster.ts'
+import { Part } from './given/node.ts'
+import type * as stagesModule from './solution/stages.ts'
 
 /** Install it as the module `ballot`. */
 export class RingFeed extends Part {

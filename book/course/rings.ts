@@ -1,6 +1,6 @@
 /** Fault scenarios for Paxos, used by the checks of chapters 16 and 23. */
-import { Random } from '../../src/base/random.js'
-import type { Cluster, MakeCluster } from './given/cluster.js'
+import { Random } from '../../src/base/random.ts'
+import type { Cluster, MakeCluster } from './given/cluster.ts'
 
 /** A nearly constant delay lets a scenario cut a link between two rounds. */
 const NEARLY_STEADY = { delay: { kind: 'uniform', from: 9, to: 11 } } as const

@@ -2,14 +2,14 @@
  * Shows where the rows of `npm run mine -- up` are stored. It observes the given methods of the
  * reader's modules, so that they need no command for it.
  */
-import type { Address } from '../../src/base/machine.js'
-import type { Subject } from './chapter.js'
-import { namesOf, type Ring } from './given/agreed.js'
-import { Mistake } from './given/cluster.js'
-import type { Parts } from './given/node.js'
-import type * as plan from './solution/plan.js'
-import type * as placement from './solution/ring.js'
-import type { Rows } from './solution/rows.js'
+import type { Address } from '../../src/base/machine.ts'
+import type { Subject } from './chapter.ts'
+import { namesOf, type Ring } from './given/agreed.ts'
+import { Mistake } from './given/cluster.ts'
+import type { Parts } from './given/node.ts'
+import type * as plan from './solution/plan.ts'
+import type * as placement from './solution/ring.ts'
+import type { Rows } from './solution/rows.ts'
 
 const REPLICATION_FACTOR = 3
 

@@ -1,8 +1,8 @@
 /** Checks that a node is deterministic by running it twice, which works for any language. */
-import type { Subject } from './chapter.js'
-import { Crash, type Message } from './given/cluster.js'
-import { endPrograms } from './given/program.js'
-import { SEED } from './report.js'
+import type { Subject } from './chapter.ts'
+import { Crash, type Message } from './given/cluster.ts'
+import { endPrograms } from './given/program.ts'
+import { SEED } from './report.ts'
 
 /**
  * @returns a message for the reader if the two runs differ

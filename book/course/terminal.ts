@@ -1,10 +1,10 @@
 /** What `npm run mine -- up` shows in a terminal: the steps of a ring change, and the new ring. */
-import type { Address } from '../../src/base/machine.js'
-import { toPolar } from '../../src/features/dashboard/page/ring/circle.js'
-import { changeRequestFrom, type Ring } from './given/agreed.js'
-import type { NodeEvent } from './given/node.js'
-import { getShares } from './joins.js'
-import { replicasOf, ringOf } from './solution/ring.js'
+import type { Address } from '../../src/base/machine.ts'
+import { toPolar } from '../../src/features/dashboard/page/ring/circle.ts'
+import { changeRequestFrom, type Ring } from './given/agreed.ts'
+import type { NodeEvent } from './given/node.ts'
+import { getShares } from './joins.ts'
+import { replicasOf, ringOf } from './solution/ring.ts'
 
 /** In lines. A character is about half as wide as a line is high. */
 const RADIUS = 6

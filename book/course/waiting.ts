@@ -1,5 +1,5 @@
 /** A timeout for the reader's asynchronous code, so that a pending promise cannot hang a check. */
-import { Mistake } from './given/cluster.js'
+import { Mistake } from './given/cluster.ts'
 
 /** Long enough for correct code on a slow machine. */
 const TIMEOUT_MS = 3000

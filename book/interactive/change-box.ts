@@ -2,9 +2,9 @@
  * Turns each "Change it" box into an editor with a run button. The diff, the command and the expected
  * values come from the static content of the box.
  */
-import { changeOf, COMMAND, failuresIn, type Change, type Printed } from './change.js'
-import { button, row } from './controls.js'
-import { outcomeOf } from './runner.js'
+import { changeOf, COMMAND, failuresIn, type Change, type Printed } from './change.ts'
+import { button, row } from './controls.ts'
+import { outcomeOf } from './runner.ts'
 
 /** A value that the reader predicts. */
 interface Asked {

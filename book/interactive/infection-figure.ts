@@ -2,17 +2,17 @@
  * An interactive epidemic: simulates two of the protocols of chapter 3, and shows who told whom in
  * the player of the simulator's reports.
  */
-import { layOutSpread } from '../../simulations/command/report/spread-layout.js'
-import { createSpreadPlayer } from '../../simulations/command/report/spread-player.js'
+import { layOutSpread } from '../../simulations/command/report/spread-layout.ts'
+import { createSpreadPlayer } from '../../simulations/command/report/spread-player.ts'
 import {
   createRumorCluster,
   ROUND_MS,
   startRumor,
   type RumorOptions,
-} from '../../simulations/lessons/toys/rumor-cluster.js'
-import { PropagationTracker } from '../../simulations/scenarios/measures/propagation.js'
-import { EPIDEMIC_MODES } from '../../simulations/protocols/epidemic.js'
-import { button, createControl, menu, placesFor, row, said, slider } from './controls.js'
+} from '../../simulations/lessons/toys/rumor-cluster.ts'
+import { PropagationTracker } from '../../simulations/scenarios/measures/propagation.ts'
+import { EPIDEMIC_MODES } from '../../simulations/protocols/epidemic.ts'
+import { button, createControl, menu, placesFor, row, said, slider } from './controls.ts'
 
 const NODES = 60
 const MAX_ROUNDS = 60

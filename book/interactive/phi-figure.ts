@@ -4,8 +4,8 @@ import {
   phiCurve,
   type PhiCurve,
   type HeartbeatStream,
-} from '../../simulations/lessons/phi.js'
-import { button, drawing, placesFor, row, said, shape, slider } from './controls.js'
+} from '../../simulations/lessons/phi.ts'
+import { button, drawing, placesFor, row, said, shape, slider } from './controls.ts'
 
 const WIDTH = 460
 const HEIGHT = 260

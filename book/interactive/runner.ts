@@ -1,5 +1,5 @@
 /** Runs a change in a worker, which can be terminated whatever the reader has typed. */
-import type { Order, Outcome } from './change.js'
+import type { Order, Outcome } from './change.ts'
 
 declare global {
   /** The text of the worker, once `toys/worker.js` is loaded. */

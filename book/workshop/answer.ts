@@ -1,9 +1,9 @@
 /** One call of a lesson: its name and flags in, its text, measures and figure out. */
-import { findClosestName } from '../../src/base/closest-name.js'
-import { flagName, describeValidRange } from '../../src/base/settings.js'
-import type { Lesson } from '../../simulations/lessons/lesson.js'
-import { wrapLessonText } from '../../simulations/lessons/lesson.js'
-import { lessons } from '../../simulations/lessons/catalog.js'
+import { findClosestName } from '../../src/base/closest-name.ts'
+import { flagName, describeValidRange } from '../../src/base/settings.ts'
+import type { Lesson } from '../../simulations/lessons/lesson.ts'
+import { wrapLessonText } from '../../simulations/lessons/lesson.ts'
+import { lessons } from '../../simulations/lessons/catalog.ts'
 
 export interface Answer {
   readonly text: string

@@ -1,15 +1,15 @@
 /** Generates the routes, fields and events of docs/api.md from their declarations. */
 import * as v from 'valibot'
-import { EVENT_DESCRIPTIONS } from '../../src/agent/events/event-descriptions.js'
-import { EVENT_DEFINITIONS } from '../../src/agent/events/events.js'
+import { EVENT_DESCRIPTIONS } from '../../src/agent/events/event-descriptions.ts'
+import { EVENT_DEFINITIONS } from '../../src/agent/events/events.ts'
 import {
   getRequiredRole,
   type MediaBody,
   type RouteDeclaration,
   type Schema,
-} from '../../src/client/route-declaration.js'
-import { routes } from '../../src/client/routes.js'
-import { FieldTables, renderTable } from './field-tables.js'
+} from '../../src/client/route-declaration.ts'
+import { routes } from '../../src/client/routes.ts'
+import { FieldTables, renderTable } from './field-tables.ts'
 
 /** Returns the blocks of Markdown: an index of the routes, their sections, and the event types. */
 export function renderApi(): string[] {

@@ -1,7 +1,7 @@
 /** The appendices that are made, not written: every setting, and every command with its flags. */
-import { renderSettingsPage } from '../../src/cli/settings-reference.js'
-import type { Book, Breach, Rule } from './book.js'
-import { commandsPage } from './command-reference.js'
+import { renderSettingsPage } from '../../src/cli/settings-reference.ts'
+import type { Book, Breach, Rule } from './book.ts'
+import { commandsPage } from './command-reference.ts'
 
 /** By path under book/src. */
 export function appendicesNow(): Map<string, string> {

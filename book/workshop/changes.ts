@@ -5,15 +5,15 @@
  */
 import { execFile } from 'node:child_process'
 import { pathToFileURL } from 'node:url'
-import { assertDefined } from '../../src/base/assert.js'
-import { reportOf } from '../course/report.js'
-import { chapters as exercises, shownFor } from '../course/subjects.js'
-import { changeOf, COMMAND, failuresIn, type Change } from '../interactive/change.js'
-import type * as lessons from './answer.js'
-import { breach, chapters, fences, type Book, type Rule } from './book.js'
-import { loadChangedSolution, withBundle, type ChangedFiles } from './changed-bundle.js'
-import { claimsOf, untrue } from './claims.js'
-import { conclusionsOf, refute, SEED_FLAGS } from './conclusions.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { reportOf } from '../course/report.ts'
+import { chapters as exercises, shownFor } from '../course/subjects.ts'
+import { changeOf, COMMAND, failuresIn, type Change } from '../interactive/change.ts'
+import type * as lessons from './answer.ts'
+import { breach, chapters, fences, type Book, type Rule } from './book.ts'
+import { loadChangedSolution, withBundle, type ChangedFiles } from './changed-bundle.ts'
+import { claimsOf, untrue } from './claims.ts'
+import { conclusionsOf, refute, SEED_FLAGS } from './conclusions.ts'
 
 export interface Asked extends Change {
   readonly page: string

@@ -2,8 +2,8 @@
  * Verifies numbers in the text. A comment such as `<!-- claim: epidemic --nodes 100: rounds = 9
  * -->` follows the paragraph that states the number, and this rule runs the lesson to confirm it.
  */
-import { breach, chapters, type Breach, type Rule } from './book.js'
-import { answer } from './answer.js'
+import { breach, chapters, type Breach, type Rule } from './book.ts'
+import { answer } from './answer.ts'
 
 /** A claim about the unmodified lesson, or about the lesson after the reader's change. */
 type Kind = 'claim' | 'changed'

@@ -3,9 +3,9 @@
  * `<!-- conclusion: herd: slackMoves < 0.5 * plainMoves -->` must hold with the book's seed and with
  * others. In a "Change it" exercise, the comment begins with `conclusion after the change`.
  */
-import { answer } from './answer.js'
-import { breach, chapters, type Breach, type Rule } from './book.js'
-import { holds } from './claims.js'
+import { answer } from './answer.ts'
+import { breach, chapters, type Breach, type Rule } from './book.ts'
+import { holds } from './claims.ts'
 
 type Kind = 'conclusion' | 'conclusion after the change'
 type Measures = Readonly<Record<string, number | null>>

@@ -1,15 +1,15 @@
 /** Generates the sections of docs/runbook.md from the declarations of the findings. */
-import { createAdvice, describeStep, type AdvisedStep } from '../../src/base/advice.js'
-import { renderMessage, StructuredMessage, type MessageText } from '../../src/base/message.js'
-import { toSentence } from '../../src/base/sentence.js'
-import { DATA_FINDINGS } from '../../src/reports/findings/data-findings.js'
-import type { FindingDefinition } from '../../src/reports/findings/definition.js'
-import { LOCK_FINDINGS } from '../../src/reports/findings/lock-findings.js'
-import { NETWORK_FINDINGS } from '../../src/reports/findings/network-findings.js'
-import { NODE_FINDINGS } from '../../src/reports/findings/node-findings.js'
-import { RING_FINDINGS } from '../../src/reports/findings/ring-findings.js'
-import { SECURITY_FINDINGS } from '../../src/reports/findings/security-findings.js'
-import { STORE_FINDINGS } from '../../src/reports/findings/store-findings.js'
+import { createAdvice, describeStep, type AdvisedStep } from '../../src/base/advice.ts'
+import { renderMessage, StructuredMessage, type MessageText } from '../../src/base/message.ts'
+import { toSentence } from '../../src/base/sentence.ts'
+import { DATA_FINDINGS } from '../../src/reports/findings/data-findings.ts'
+import type { FindingDefinition } from '../../src/reports/findings/definition.ts'
+import { LOCK_FINDINGS } from '../../src/reports/findings/lock-findings.ts'
+import { NETWORK_FINDINGS } from '../../src/reports/findings/network-findings.ts'
+import { NODE_FINDINGS } from '../../src/reports/findings/node-findings.ts'
+import { RING_FINDINGS } from '../../src/reports/findings/ring-findings.ts'
+import { SECURITY_FINDINGS } from '../../src/reports/findings/security-findings.ts'
+import { STORE_FINDINGS } from '../../src/reports/findings/store-findings.ts'
 
 /** Returns the blocks of Markdown: a heading for each group, and a section for each finding. */
 export function renderFindings(): string[] {

@@ -4,7 +4,7 @@
  */
 import { posix } from 'node:path'
 import ts from 'typescript'
-import { breach, chapters, fences, resolveFrom, type Book, type Breach, type Rule } from './book.js'
+import { breach, chapters, fences, resolveFrom, type Book, type Breach, type Rule } from './book.ts'
 
 const INCLUDE = /\{\{\s*#(\w+)\s+([^}\s]+)\s*\}\}/g
 

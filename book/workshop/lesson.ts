@@ -1,6 +1,6 @@
 /** Runs one lesson for a reader: prints what it tells and writes its figure where --svg says. */
 import { writeFileSync } from 'node:fs'
-import { answer, WrongCall } from './answer.js'
+import { answer, WrongCall } from './answer.ts'
 
 try {
   const { text, figure } = answer(process.argv.slice(2))

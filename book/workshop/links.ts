@@ -10,7 +10,7 @@ import {
   type Book,
   type Breach,
   type Rule,
-} from './book.js'
+} from './book.ts'
 
 const LINK = /(?<!!)\[[^\]]*\]\(([^)\s]+)\)/g
 const SOURCE = /\[[^\]]*\]\(([^)\s]+)\)|(?:href|src)="([^"]+)"/g

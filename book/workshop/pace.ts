@@ -1,5 +1,5 @@
 /** Checks that each exercise chapter has a time estimate, a figure and short steps. */
-import { breach, chapters, hasExercise, withoutCode, type Rule } from './book.js'
+import { breach, chapters, hasExercise, withoutCode, type Rule } from './book.ts'
 
 const TIME = /^\*About .+ (minutes|hours?)\.\*$/m
 const STEP = /^\d+\. (.*(?:\n {3}.*)*)/gm

@@ -1,6 +1,6 @@
 /** Checks that the bundles of the interactive figures are up to date. */
 import { buildFigureScripts } from '../../scripts/interactive.mjs'
-import type { Rule } from './book.js'
+import type { Rule } from './book.ts'
 
 export const playedRule: Rule = {
   name: 'figures to play with are bundled from what they are now',

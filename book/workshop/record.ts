@@ -5,9 +5,9 @@
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { buildFigureScripts } from '../../scripts/interactive.mjs'
-import { appendicesNow } from './appendices.js'
-import { readBook, root } from './book.js'
-import { recordedNow } from './recordings.js'
+import { appendicesNow } from './appendices.ts'
+import { readBook, root } from './book.ts'
+import { recordedNow } from './recordings.ts'
 
 const folder = join(root, 'book/src')
 const made = new Map([

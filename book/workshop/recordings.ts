@@ -3,17 +3,17 @@
  * commands draw. An experiment is a command for the reader to try, and must change a figure on its
  * page.
  */
-import { drawAllocators, drawRebalance } from '../course/figures/allocation.js'
-import { drawLinks } from '../course/figures/links.js'
-import { SEED } from '../course/report.js'
-import { renderSequence } from '../course/sequences/render.js'
-import { SEQUENCES } from '../course/sequences/scenarios.js'
-import { solution } from '../course/subjects.js'
-import { drawArchitectures } from './architectures/systems.js'
-import { breach, chapters, fences, type Book, type Breach, type Rule } from './book.js'
-import { perform } from './commands.js'
-import { drawIdeas } from './drawings/ideas.js'
-import { isOneInclude } from './includes.js'
+import { drawAllocators, drawRebalance } from '../course/figures/allocation.ts'
+import { drawLinks } from '../course/figures/links.ts'
+import { SEED } from '../course/report.ts'
+import { renderSequence } from '../course/sequences/render.ts'
+import { SEQUENCES } from '../course/sequences/scenarios.ts'
+import { solution } from '../course/subjects.ts'
+import { drawArchitectures } from './architectures/systems.ts'
+import { breach, chapters, fences, type Book, type Breach, type Rule } from './book.ts'
+import { perform } from './commands.ts'
+import { drawIdeas } from './drawings/ideas.ts'
+import { isOneInclude } from './includes.ts'
 
 /** Whether a path is a chapter's check output or figure, which test/book/course.slow.test.ts verifies. */
 const isReport = (path: string): boolean => /^(outputs|figures)\/mine-/.test(path)

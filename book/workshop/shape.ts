@@ -2,8 +2,8 @@
  * Checks that each chapter of Part I has the same sections, a prediction, a figure, an experiment
  * and review questions. `structure.ts` checks the later parts.
  */
-import { chapters, type Breach, type Rule } from './book.js'
-import { experimentsOf } from './recordings.js'
+import { chapters, type Breach, type Rule } from './book.ts'
+import { experimentsOf } from './recordings.ts'
 
 const SECTIONS = [
   'The question',

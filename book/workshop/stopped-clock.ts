@@ -1,6 +1,6 @@
 /** Draws the clock of chapter 19, which stops during an isolation, and two deadlines on it. */
-import { renderSvgFrame } from '../../simulations/lessons/plot.js'
-import { svgElement, svgText } from '../../src/features/common/core/markup/svg.js'
+import { renderSvgFrame } from '../../simulations/lessons/plot.ts'
+import { svgElement, svgText } from '../../src/features/common/core/markup/svg.ts'
 
 /** Real time and the detector's clock, both in seconds since the last message. */
 type Point = readonly [real: number, clock: number]

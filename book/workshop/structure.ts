@@ -1,6 +1,6 @@
 /** Checks that each chapter of Parts II and III has the sections that readers expect. */
-import { chapters, isAfterPartOne, type Breach, type Rule } from './book.js'
-import { listMissingSections } from './shape.js'
+import { chapters, isAfterPartOne, type Breach, type Rule } from './book.ts'
+import { listMissingSections } from './shape.ts'
 
 const FIRST_CHAPTER_OF_PART_THREE = 17
 

@@ -1,5 +1,5 @@
 /** Checks that SUMMARY.md lists every page exactly once, under the page's heading. */
-import { chapters, type Book, type Breach, type Rule } from './book.js'
+import { chapters, type Book, type Breach, type Rule } from './book.ts'
 
 /** A star after the title marks a chapter of the main path. */
 const ENTRY = /^\s*(?:- )?\[([^\]]+?)(?: ★)?\]\(([^)]*)\)\s*$/gm

@@ -1,5 +1,5 @@
 /** Checks that each exercise chapter highlights its module in the diagram of the node. */
-import { chapters, hasExercise, type Rule } from './book.js'
+import { chapters, hasExercise, type Rule } from './book.ts'
 
 const SHOWN =
   /<figure class="whole" style="--now: ([\d.]+)">\n\{\{#include node\.svg\}\}\n<figcaption>/

@@ -4,16 +4,16 @@
  * loss, a difference that has only just arisen is excused, see `passing-differences.ts`. If links are
  * cut or lose most packets for the whole run, each side must agree on all but the running nodes of the other sides.
  */
-import type { Millis } from '../../src/base/machine.js'
-import type { Node } from '../../src/node/node.js'
-import { SELF, type MemberIndex, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
-import type { HostId } from '../../src/gossip/identity.js'
-import { isPresent } from '../../src/gossip/precedence.js'
-import type { VirtualHost } from '../engine/host.js'
-import { isUndependable, LastingCuts } from '../engine/lasting-cuts.js'
-import type { Check, MemberChange } from './check.js'
-import type { CheckContext } from './check-context.js'
-import { PassingDifferences } from './passing-differences.js'
+import type { Millis } from '../../src/base/machine.ts'
+import type { Node } from '../../src/node/node.ts'
+import { SELF, type MemberIndex, type ReadonlyMemberTable } from '../../src/gossip/table/members.ts'
+import type { HostId } from '../../src/gossip/identity.ts'
+import { isPresent } from '../../src/gossip/precedence.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import { isUndependable, LastingCuts } from '../engine/lasting-cuts.ts'
+import type { Check, MemberChange } from './check.ts'
+import type { CheckContext } from './check-context.ts'
+import { PassingDifferences } from './passing-differences.ts'
 
 /** A host with a running node, and that node's member table. */
 export interface LiveNode {

@@ -2,12 +2,12 @@
  * Periodically audits each member table: every host ID has one entry, the counts are correct, the
  * queues are within their bounds, and the emitted events imply the same membership as the table.
  */
-import type { Node, NodeEvent } from '../../src/node/node.js'
-import { SELF, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
-import { isPresent } from '../../src/gossip/precedence.js'
-import type { VirtualHost } from '../engine/host.js'
-import type { Check, HostStep } from './check.js'
-import type { CheckContext } from './check-context.js'
+import type { Node, NodeEvent } from '../../src/node/node.ts'
+import { SELF, type ReadonlyMemberTable } from '../../src/gossip/table/members.ts'
+import { isPresent } from '../../src/gossip/precedence.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import type { Check, HostStep } from './check.ts'
+import type { CheckContext } from './check-context.ts'
 
 /**
  * The interval between audits grows with the table, which keeps the amortized cost of a step

@@ -2,15 +2,15 @@
  * Checks that a node's view of a member originates from that member: the member existed, reached
  * this incarnation and version, and published exactly this metadata up to that version.
  */
-import type { MetadataEntry } from '../../src/gossip/wire/metadata-set.js'
-import type { Identity } from '../../src/gossip/identity.js'
-import { isGone } from '../../src/gossip/precedence.js'
-import { FORGOTTEN_INCARNATION } from '../../src/gossip/table/forgotten.js'
-import { SELF, type MemberSnapshot } from '../../src/gossip/table/members.js'
-import type { VirtualHost } from '../engine/host.js'
-import { formatMemberEntry, type Check, type MemberChange } from './check.js'
-import type { CheckContext } from './check-context.js'
-import type { NodeInstance } from './ground-truth.js'
+import type { MetadataEntry } from '../../src/gossip/wire/metadata-set.ts'
+import type { Identity } from '../../src/gossip/identity.ts'
+import { isGone } from '../../src/gossip/precedence.ts'
+import { FORGOTTEN_INCARNATION } from '../../src/gossip/table/forgotten.ts'
+import { SELF, type MemberSnapshot } from '../../src/gossip/table/members.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import { formatMemberEntry, type Check, type MemberChange } from './check.ts'
+import type { CheckContext } from './check-context.ts'
+import type { NodeInstance } from './ground-truth.ts'
 
 export class ProvenanceCheck implements Check {
   readonly name = 'authority'

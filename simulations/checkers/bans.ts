@@ -2,9 +2,9 @@
  * Checks that a removed or replaced member stays banned in every generation, and that its entry is
  * never dropped.
  */
-import { isBanned } from '../../src/gossip/precedence.js'
-import { formatMemberEntry, type Check, type MemberChange } from './check.js'
-import type { CheckContext } from './check-context.js'
+import { isBanned } from '../../src/gossip/precedence.ts'
+import { formatMemberEntry, type Check, type MemberChange } from './check.ts'
+import type { CheckContext } from './check-context.ts'
 
 export class BanCheck implements Check {
   readonly name = 'bans'

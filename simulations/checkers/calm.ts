@@ -3,16 +3,16 @@
  * overload and local health score ends. It does not judge a run with lasting loss, slow links or
  * limited CPU time, which are true causes of those.
  */
-import { NEVER, type Millis } from '../../src/base/machine.js'
-import type { NodeEvent } from '../../src/node/node.js'
-import { toMicros } from '../engine/clock.js'
-import type { VirtualHost } from '../engine/host.js'
-import { getFaultDuration, isPermanentFault } from '../engine/scenario.js'
-import { findLiveClusters, isConverged } from './agreement.js'
-import type { CheckContext } from './check-context.js'
-import type { Check, HostStep } from './check.js'
-import { RoundTrips } from './round-trips.js'
-import { findWorstLoss } from './time-bounds.js'
+import { NEVER, type Millis } from '../../src/base/machine.ts'
+import type { NodeEvent } from '../../src/node/node.ts'
+import { toMicros } from '../engine/clock.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import { getFaultDuration, isPermanentFault } from '../engine/scenario.ts'
+import { findLiveClusters, isConverged } from './agreement.ts'
+import type { CheckContext } from './check-context.ts'
+import type { Check, HostStep } from './check.ts'
+import { RoundTrips } from './round-trips.ts'
+import { findWorstLoss } from './time-bounds.ts'
 
 /** The probes and heartbeats that a fault has disturbed have ended this long after it. */
 const AFTERMATH_MS: Millis = 10_000

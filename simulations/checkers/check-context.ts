@@ -2,11 +2,11 @@
  * The context passed to every check: the scenario, the ground truth, and a callback to report
  * violations.
  */
-import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
-import type { VirtualHost } from '../engine/host.js'
-import type { Scenario } from '../engine/scenario.js'
-import type { Exemptions } from './exemptions.js'
-import type { GroundTruth } from './ground-truth.js'
+import type { ProtocolSettings } from '../../src/gossip/protocol-settings.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import type { Scenario } from '../engine/scenario.ts'
+import type { Exemptions } from './exemptions.ts'
+import type { GroundTruth } from './ground-truth.ts'
 
 export interface CheckContext {
   readonly scenario: Scenario

@@ -2,11 +2,11 @@
  * The interface of an invariant check, which observes a run and reports violations of one protocol
  * property.
  */
-import type { Millis } from '../../src/base/machine.js'
-import type { Node, NodeEvent } from '../../src/node/node.js'
-import type { TableChange, MemberSnapshot } from '../../src/gossip/table/members.js'
-import type { VirtualHost } from '../engine/host.js'
-import type { SentMessage } from '../engine/network.js'
+import type { Millis } from '../../src/base/machine.ts'
+import type { Node, NodeEvent } from '../../src/node/node.ts'
+import type { TableChange, MemberSnapshot } from '../../src/gossip/table/members.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import type { SentMessage } from '../engine/network.ts'
 
 /** A change to one entry in a host's member table. `after` is null if the entry was dropped. */
 export interface MemberChange {

@@ -2,13 +2,13 @@
  * Checks that a gossip-only member lists the established members of its cluster when `joined`
  * resolves. It applies if DNS names them all as seeds, and no datagram is lost.
  */
-import type { Millis } from '../../src/base/machine.js'
-import type { VirtualHost } from '../engine/host.js'
-import { LibraryNode } from '../engine/library-node.js'
-import { findLiveNodes, getClusterKey } from './agreement.js'
-import type { CheckContext } from './check-context.js'
-import type { Check, HostStep } from './check.js'
-import { findWorstLoss } from './time-bounds.js'
+import type { Millis } from '../../src/base/machine.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import { LibraryNode } from '../engine/library-node.ts'
+import { findLiveNodes, getClusterKey } from './agreement.ts'
+import type { CheckContext } from './check-context.ts'
+import type { Check, HostStep } from './check.ts'
+import { findWorstLoss } from './time-bounds.ts'
 
 /** A member is established if it started at least this long before the new one. */
 const ESTABLISHED_AFTER_MS: Millis = 3000

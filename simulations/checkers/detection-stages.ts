@@ -8,20 +8,20 @@
  * - Suspicion: a node that suspects a dead member marks it down after the silence that is justified.
  * - Verification: a node that receives a down report accepts it after one ping.
  */
-import { getOrCompute } from '../../src/base/cache.js'
-import type { Millis } from '../../src/base/machine.js'
-import type { NodeEvent } from '../../src/node/node.js'
-import type { InstanceId } from '../../src/gossip/identity.js'
-import { isPresent } from '../../src/gossip/precedence.js'
-import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
-import { NO_MEMBER } from '../../src/gossip/table/members.js'
-import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
-import { toMicros } from '../engine/clock.js'
-import type { VirtualHost } from '../engine/host.js'
-import type { SentMessage } from '../engine/network.js'
-import { findLiveNodes, type LiveNode } from './agreement.js'
-import type { MemberChange } from './check.js'
-import { computeNoticeBound, computeToleratedSilence, OVERLOAD_MEMORY_MS } from './time-bounds.js'
+import { getOrCompute } from '../../src/base/cache.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import type { NodeEvent } from '../../src/node/node.ts'
+import type { InstanceId } from '../../src/gossip/identity.ts'
+import { isPresent } from '../../src/gossip/precedence.ts'
+import type { ProtocolSettings } from '../../src/gossip/protocol-settings.ts'
+import { NO_MEMBER } from '../../src/gossip/table/members.ts'
+import { decodeGossipMessage } from '../../src/gossip/wire/codec.ts'
+import { toMicros } from '../engine/clock.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import type { SentMessage } from '../engine/network.ts'
+import { findLiveNodes, type LiveNode } from './agreement.ts'
+import type { MemberChange } from './check.ts'
+import { computeNoticeBound, computeToleratedSilence, OVERLOAD_MEMORY_MS } from './time-bounds.ts'
 
 /** Members that died at one instant, and what the run's conditions justify from then on. */
 export interface Deaths {

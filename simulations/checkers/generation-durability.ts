@@ -2,14 +2,14 @@
  * Checks that a node persists its generation before sending under it, so that a host ID never
  * reuses a generation.
  */
-import { Reader } from '../../src/base/bytes.js'
-import { GOSSIP_STORAGE_KEYS } from '../../src/gossip/table/persisted-state.js'
-import type { HostId, Identity } from '../../src/gossip/identity.js'
-import { SELF } from '../../src/gossip/table/members.js'
-import type { VirtualHost } from '../engine/host.js'
-import type { SentMessage } from '../engine/network.js'
-import type { Check, HostStep } from './check.js'
-import type { CheckContext } from './check-context.js'
+import { Reader } from '../../src/base/bytes.ts'
+import { GOSSIP_STORAGE_KEYS } from '../../src/gossip/table/persisted-state.ts'
+import type { HostId, Identity } from '../../src/gossip/identity.ts'
+import { SELF } from '../../src/gossip/table/members.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import type { SentMessage } from '../engine/network.ts'
+import type { Check, HostStep } from './check.ts'
+import type { CheckContext } from './check-context.ts'
 
 interface StoredGeneration {
   readonly bytes: Uint8Array

@@ -1,11 +1,11 @@
 /** The ground truth of a run. The checks compare the nodes' member tables with it. */
-import type { Address, Millis } from '../../src/base/machine.js'
-import type { MetadataEntry, MetadataSet } from '../../src/gossip/wire/metadata-set.js'
-import type { HostId, Identity, InstanceId } from '../../src/gossip/identity.js'
-import { NO_METADATA } from '../../src/gossip/wire/metadata-set.js'
-import { SELF } from '../../src/gossip/table/members.js'
-import type { VirtualHost } from '../engine/host.js'
-import type { Check, HostStep, MemberChange } from './check.js'
+import type { Address, Millis } from '../../src/base/machine.ts'
+import type { MetadataEntry, MetadataSet } from '../../src/gossip/wire/metadata-set.ts'
+import type { HostId, Identity, InstanceId } from '../../src/gossip/identity.ts'
+import { NO_METADATA } from '../../src/gossip/wire/metadata-set.ts'
+import { SELF } from '../../src/gossip/table/members.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import type { Check, HostStep, MemberChange } from './check.ts'
 
 /** One generation of one host id. */
 export interface NodeInstance {

@@ -1,12 +1,12 @@
 /** Checks that after the final quiet period, only a node with a link that is still cut reports one. */
-import { BROKEN_LINKS_METADATA_KEY } from '../../src/base/metadata-keys.js'
-import { SELF } from '../../src/gossip/table/members.js'
-import { findMetadataEntry } from '../../src/gossip/wire/metadata-set.js'
-import type { VirtualHost } from '../engine/host.js'
-import { isUndependable, LastingCuts } from '../engine/lasting-cuts.js'
-import { findLiveNodes } from './agreement.js'
-import type { Check } from './check.js'
-import type { CheckContext } from './check-context.js'
+import { BROKEN_LINKS_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { SELF } from '../../src/gossip/table/members.ts'
+import { findMetadataEntry } from '../../src/gossip/wire/metadata-set.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import { isUndependable, LastingCuts } from '../engine/lasting-cuts.ts'
+import { findLiveNodes } from './agreement.ts'
+import type { Check } from './check.ts'
+import type { CheckContext } from './check-context.ts'
 
 export class HealedLinksCheck implements Check {
   readonly name = 'links'

@@ -2,12 +2,12 @@
  * Checks that only live nodes become members or recover from `down`. Neither stale gossip nor a
  * stale disk may add a node whose process has ended.
  */
-import type { Millis } from '../../src/base/machine.js'
-import { SELF } from '../../src/gossip/table/members.js'
-import { isPresent } from '../../src/gossip/precedence.js'
-import { formatMemberEntry, type Check, type MemberChange } from './check.js'
-import type { CheckContext } from './check-context.js'
-import { computeLongestPause } from './longest-pause.js'
+import type { Millis } from '../../src/base/machine.ts'
+import { SELF } from '../../src/gossip/table/members.ts'
+import { isPresent } from '../../src/gossip/precedence.ts'
+import { formatMemberEntry, type Check, type MemberChange } from './check.ts'
+import type { CheckContext } from './check-context.ts'
+import { computeLongestPause } from './longest-pause.ts'
 
 /** A message may be in flight for this long, so it can describe a node that has since ended. */
 const MAX_MESSAGE_DELAY_MS: Millis = 6000

@@ -3,17 +3,17 @@
  * network works. That is what the nacks of relays are for (Lifeguard, section IV-A). A node may
  * distrust itself only after a probe whose relays were all dead, or too distant to respond in time.
  */
-import type { Address, Millis } from '../../src/base/machine.js'
-import type { NodeEvent } from '../../src/node/node.js'
-import { SELF } from '../../src/gossip/table/members.js'
-import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
-import type { VirtualHost } from '../engine/host.js'
-import type { SentMessage } from '../engine/network.js'
-import { isPermanentFault, getFaultDuration } from '../engine/scenario.js'
-import type { Check, HostStep } from './check.js'
-import type { CheckContext } from './check-context.js'
-import { RoundTrips } from './round-trips.js'
-import { findWorstLoss } from './time-bounds.js'
+import type { Address, Millis } from '../../src/base/machine.ts'
+import type { NodeEvent } from '../../src/node/node.ts'
+import { SELF } from '../../src/gossip/table/members.ts'
+import { decodeGossipMessage } from '../../src/gossip/wire/codec.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import type { SentMessage } from '../engine/network.ts'
+import { isPermanentFault, getFaultDuration } from '../engine/scenario.ts'
+import type { Check, HostStep } from './check.ts'
+import type { CheckContext } from './check-context.ts'
+import { RoundTrips } from './round-trips.ts'
+import { findWorstLoss } from './time-bounds.ts'
 
 /** After this time, a fault no longer affects local health. */
 const HEALTH_RECOVERY_MS: Millis = 40_000

@@ -1,7 +1,7 @@
 /** Computes how long a scenario's faults can keep a process from handling messages and timers. */
-import type { Millis } from '../../src/base/machine.js'
-import type { Fault } from '../engine/fault.js'
-import type { Scenario } from '../engine/scenario.js'
+import type { Millis } from '../../src/base/machine.ts'
+import type { Fault } from '../engine/fault.ts'
+import type { Scenario } from '../engine/scenario.ts'
 
 const MAX_SOCKET_BACKLOG = 250
 /** More than an agent's mean cost of a step, with the messages that it sends. */

@@ -2,14 +2,14 @@
  * Checks the membership library as an application uses it: the events, applied to a map by name,
  * always give `members()`. At the end, that list has exactly the running members of the cluster.
  */
-import { SELF } from '../../src/gossip/table/members.js'
-import { decodeTags } from '../../src/gossip/tags.js'
-import type { ClusterMember } from '../../src/membership/member-list.js'
-import type { VirtualHost } from '../engine/host.js'
-import { LibraryNode } from '../engine/library-node.js'
-import { findLiveClusters } from './agreement.js'
-import type { Check, HostStep } from './check.js'
-import type { CheckContext } from './check-context.js'
+import { SELF } from '../../src/gossip/table/members.ts'
+import { decodeTags } from '../../src/gossip/tags.ts'
+import type { ClusterMember } from '../../src/membership/member-list.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import { LibraryNode } from '../engine/library-node.ts'
+import { findLiveClusters } from './agreement.ts'
+import type { Check, HostStep } from './check.ts'
+import type { CheckContext } from './check-context.ts'
 
 interface Application {
   readonly peersByName: Map<string, ClusterMember>

@@ -1,9 +1,9 @@
 /**
  * Checks that the generation, incarnation and version of a member never decrease in a member table.
  */
-import { isForgotten } from '../../src/gossip/table/forgotten.js'
-import { formatMemberEntry, type Check, type MemberChange } from './check.js'
-import type { CheckContext } from './check-context.js'
+import { isForgotten } from '../../src/gossip/table/forgotten.ts'
+import { formatMemberEntry, type Check, type MemberChange } from './check.ts'
+import type { CheckContext } from './check-context.ts'
 
 export class MonotonicityCheck implements Check {
   readonly name = 'monotone'

@@ -4,12 +4,12 @@
  * the last fault and shortly before the end. A wrong entry that a fault left behind, or that persists,
  * still is. Digests do not tell which entry differs, so any recent change excuses unequal ones.
  */
-import type { Millis } from '../../src/base/machine.js'
-import { isGone } from '../../src/gossip/precedence.js'
-import { SELF, type MemberIndex, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
-import { findLastingLoss, getFaultPhaseEnd } from '../engine/scenario.js'
-import type { MemberChange } from './check.js'
-import type { CheckContext } from './check-context.js'
+import type { Millis } from '../../src/base/machine.ts'
+import { isGone } from '../../src/gossip/precedence.ts'
+import { SELF, type MemberIndex, type ReadonlyMemberTable } from '../../src/gossip/table/members.ts'
+import { findLastingLoss, getFaultPhaseEnd } from '../engine/scenario.ts'
+import type { MemberChange } from './check.ts'
+import type { CheckContext } from './check-context.ts'
 
 /** One entry of one node's member table. */
 interface TableEntry {

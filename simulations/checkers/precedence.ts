@@ -2,10 +2,10 @@
  * Checks that within a generation a state is replaced only by one that takes precedence (SWIM,
  * section 4.2). The rules are deliberately reimplemented here, independently of the node's code.
  */
-import { isForgotten } from '../../src/gossip/table/forgotten.js'
-import { SELF, type MemberSnapshot } from '../../src/gossip/table/members.js'
-import { formatMemberEntry, type Check, type MemberChange } from './check.js'
-import type { CheckContext } from './check-context.js'
+import { isForgotten } from '../../src/gossip/table/forgotten.ts'
+import { SELF, type MemberSnapshot } from '../../src/gossip/table/members.ts'
+import { formatMemberEntry, type Check, type MemberChange } from './check.ts'
+import type { CheckContext } from './check-context.ts'
 
 export class PrecedenceCheck implements Check {
   readonly name = 'precedence'

@@ -2,17 +2,17 @@
  * Checks an agent as the handlers of `murmur on` see it: in the end, its events, replayed across all
  * its restarts, show the same members as up as its `status` does.
  */
-import type { Millis } from '../../src/base/machine.js'
-import type { NodeEvent } from '../../src/node/node.js'
-import { createClusterStatus } from '../../src/reports/status.js'
-import type { HostId } from '../../src/gossip/identity.js'
-import { isExpectedBack } from '../../src/gossip/role.js'
-import { restoreGossipState } from '../../src/gossip/table/persisted-state.js'
-import { toMicros } from '../engine/clock.js'
-import type { VirtualHost } from '../engine/host.js'
-import { findLiveNodes } from './agreement.js'
-import type { Check, HostStep } from './check.js'
-import type { CheckContext } from './check-context.js'
+import type { Millis } from '../../src/base/machine.ts'
+import type { NodeEvent } from '../../src/node/node.ts'
+import { createClusterStatus } from '../../src/reports/status.ts'
+import type { HostId } from '../../src/gossip/identity.ts'
+import { isExpectedBack } from '../../src/gossip/role.ts'
+import { restoreGossipState } from '../../src/gossip/table/persisted-state.ts'
+import { toMicros } from '../engine/clock.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import { findLiveNodes } from './agreement.ts'
+import type { Check, HostStep } from './check.ts'
+import type { CheckContext } from './check-context.ts'
 
 /** A healthy disk holds a new member this long after its event. */
 const PERSIST_DELAY_MS: Millis = 100

@@ -2,12 +2,12 @@
  * Checks that a generation that left or was banned never reappears in the same member table, even
  * after its tombstone is dropped. One that was only forgotten may.
  */
-import type { HostId } from '../../src/gossip/identity.js'
-import { isGone } from '../../src/gossip/precedence.js'
-import { isForgotten } from '../../src/gossip/table/forgotten.js'
-import type { VirtualHost } from '../engine/host.js'
-import { formatMemberEntry, type Check, type HostStep, type MemberChange } from './check.js'
-import type { CheckContext } from './check-context.js'
+import type { HostId } from '../../src/gossip/identity.ts'
+import { isGone } from '../../src/gossip/precedence.ts'
+import { isForgotten } from '../../src/gossip/table/forgotten.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import { formatMemberEntry, type Check, type HostStep, type MemberChange } from './check.ts'
+import type { CheckContext } from './check-context.ts'
 
 export class ResurrectionCheck implements Check {
   readonly name = 'resurrection'

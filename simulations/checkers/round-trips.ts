@@ -1,11 +1,11 @@
 /** The round trips that a scenario's lasting links allow, without its faults. */
-import { assertNever } from '../../src/base/assert.js'
-import type { Millis } from '../../src/base/machine.js'
-import { exp, ln } from '../../src/base/math.js'
-import { Random } from '../../src/base/random.js'
-import type { Delay } from '../engine/delay.js'
-import { FAULT_FREE_LINK, Links, type LinkEndpoint, type LinkOverride } from '../engine/links.js'
-import { maximum } from '../engine/statistics.js'
+import { assertNever } from '../../src/base/assert.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import { exp, ln } from '../../src/base/math.ts'
+import { Random } from '../../src/base/random.ts'
+import type { Delay } from '../engine/delay.ts'
+import { FAULT_FREE_LINK, Links, type LinkEndpoint, type LinkOverride } from '../engine/links.ts'
+import { maximum } from '../engine/statistics.ts'
 
 /** A distribution without a maximum is cut off where it has this probability left. */
 const TAIL_PROBABILITY = 1e-4

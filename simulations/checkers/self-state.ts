@@ -3,13 +3,13 @@
  * that receives it. Only a leaving or draining node lists itself as gone, and it then stops
  * sending.
  */
-import type { Millis } from '../../src/base/machine.js'
-import { SELF } from '../../src/gossip/table/members.js'
-import { isPresent } from '../../src/gossip/precedence.js'
-import type { SentMessage } from '../engine/network.js'
-import { formatMemberEntry, type Check, type MemberChange } from './check.js'
-import type { CheckContext } from './check-context.js'
-import { computeLongestPause } from './longest-pause.js'
+import type { Millis } from '../../src/base/machine.ts'
+import { SELF } from '../../src/gossip/table/members.ts'
+import { isPresent } from '../../src/gossip/precedence.ts'
+import type { SentMessage } from '../engine/network.ts'
+import { formatMemberEntry, type Check, type MemberChange } from './check.ts'
+import type { CheckContext } from './check-context.ts'
+import { computeLongestPause } from './longest-pause.ts'
 
 /**
  * Added to the time for which a leaving node may keep sending, to allow for clock drift and late

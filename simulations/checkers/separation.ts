@@ -2,9 +2,9 @@
  * Checks that clusters which no seed connects never learn of each other's members, although they
  * have the same name and reuse each other's addresses.
  */
-import { getClusterKey } from './agreement.js'
-import { formatMemberEntry, type Check, type MemberChange } from './check.js'
-import type { CheckContext } from './check-context.js'
+import { getClusterKey } from './agreement.ts'
+import { formatMemberEntry, type Check, type MemberChange } from './check.ts'
+import type { CheckContext } from './check-context.ts'
 
 export class SeparationCheck implements Check {
   readonly name = 'separation'

@@ -4,16 +4,16 @@
  * be declared down sooner, but not before a quick restart could have completed. Both times count
  * on the clock of the node that decides, which may jump. Other nodes may adopt its verdict.
  */
-import { getOrCompute } from '../../src/base/cache.js'
-import type { Millis } from '../../src/base/machine.js'
-import type { InstanceId } from '../../src/gossip/identity.js'
-import { SELF } from '../../src/gossip/table/members.js'
-import { isPresent } from '../../src/gossip/precedence.js'
-import { isExpectedBack } from '../../src/gossip/role.js'
-import type { VirtualHost } from '../engine/host.js'
-import { formatMemberEntry, type Check, type MemberChange } from './check.js'
-import type { CheckContext } from './check-context.js'
-import type { NodeInstance } from './ground-truth.js'
+import { getOrCompute } from '../../src/base/cache.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import type { InstanceId } from '../../src/gossip/identity.ts'
+import { SELF } from '../../src/gossip/table/members.ts'
+import { isPresent } from '../../src/gossip/precedence.ts'
+import { isExpectedBack } from '../../src/gossip/role.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import { formatMemberEntry, type Check, type MemberChange } from './check.ts'
+import type { CheckContext } from './check-context.ts'
+import type { NodeInstance } from './ground-truth.ts'
 
 export class SuspicionTimeoutCheck implements Check {
   readonly name = 'patience'

@@ -2,13 +2,13 @@
  * Coverage counters for a run. A count that stays 0 across a whole swarm means that the case was
  * never tested.
  */
-import type { Millis } from '../../src/base/machine.js'
-import type { Node, NodeEvent } from '../../src/node/node.js'
-import { SELF } from '../../src/gossip/table/members.js'
-import { isGone } from '../../src/gossip/precedence.js'
-import type { VirtualHost } from '../engine/host.js'
-import type { SentMessage } from '../engine/network.js'
-import type { Check, HostStep, MemberChange } from './check.js'
+import type { Millis } from '../../src/base/machine.ts'
+import type { Node, NodeEvent } from '../../src/node/node.ts'
+import { SELF } from '../../src/gossip/table/members.ts'
+import { isGone } from '../../src/gossip/precedence.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import type { SentMessage } from '../engine/network.ts'
+import type { Check, HostStep, MemberChange } from './check.ts'
 
 /** The keys are in print order. */
 const INITIAL_COUNTS = {

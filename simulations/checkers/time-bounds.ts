@@ -3,10 +3,10 @@
  * `../swarm/README.md` explains each term. No function of the protocol is used here, so that a
  * mistake in one cannot move its own bound.
  */
-import type { Millis } from '../../src/base/machine.js'
-import { ln, log10 } from '../../src/base/math.js'
-import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
-import type { LinkOverride } from '../engine/links.js'
+import type { Millis } from '../../src/base/machine.ts'
+import { ln, log10 } from '../../src/base/math.ts'
+import type { ProtocolSettings } from '../../src/gossip/protocol-settings.ts'
+import type { LinkOverride } from '../engine/links.ts'
 
 export interface Conditions {
   readonly settings: ProtocolSettings

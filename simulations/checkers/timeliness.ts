@@ -3,22 +3,22 @@
  * `time-bounds.ts`. It judges the calm part of a run, which begins when the nodes have agreed after
  * the last disturbance. Packet loss on all links may last throughout.
  */
-import { NEVER, type Millis } from '../../src/base/machine.js'
-import type { NodeEvent } from '../../src/node/node.js'
-import type { InstanceId } from '../../src/gossip/identity.js'
-import { isPresent } from '../../src/gossip/precedence.js'
-import { NO_MEMBER, SELF, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
-import { AGENT_CPU_COSTS_US } from '../engine/cpu-costs.js'
-import type { FaultStep } from '../engine/fault.js'
-import type { VirtualHost } from '../engine/host.js'
-import { STREAM_TIMEOUT_MS } from '../engine/links.js'
-import type { SentMessage } from '../engine/network.js'
-import { getFaultDuration, isPermanentFault, type Scenario } from '../engine/scenario.js'
-import { findLiveClusters, findLiveNodes, isConverged } from './agreement.js'
-import type { CheckContext } from './check-context.js'
-import type { Check, HostStep, MemberChange } from './check.js'
-import { DetectionStages, type Deaths } from './detection-stages.js'
-import { RoundTrips } from './round-trips.js'
+import { NEVER, type Millis } from '../../src/base/machine.ts'
+import type { NodeEvent } from '../../src/node/node.ts'
+import type { InstanceId } from '../../src/gossip/identity.ts'
+import { isPresent } from '../../src/gossip/precedence.ts'
+import { NO_MEMBER, SELF, type ReadonlyMemberTable } from '../../src/gossip/table/members.ts'
+import { AGENT_CPU_COSTS_US } from '../engine/cpu-costs.ts'
+import type { FaultStep } from '../engine/fault.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import { STREAM_TIMEOUT_MS } from '../engine/links.ts'
+import type { SentMessage } from '../engine/network.ts'
+import { getFaultDuration, isPermanentFault, type Scenario } from '../engine/scenario.ts'
+import { findLiveClusters, findLiveNodes, isConverged } from './agreement.ts'
+import type { CheckContext } from './check-context.ts'
+import type { Check, HostStep, MemberChange } from './check.ts'
+import { DetectionStages, type Deaths } from './detection-stages.ts'
+import { RoundTrips } from './round-trips.ts'
 import {
   computeAckBound,
   computeCrashBound,
@@ -29,7 +29,7 @@ import {
   LEARNING_TIME_MS,
   OVERLOAD_MEMORY_MS,
   type Conditions,
-} from './time-bounds.js'
+} from './time-bounds.ts'
 
 const POLL_INTERVAL_MS: Millis = 250
 /** After the nodes agree, they need this long to choose monitored peers and connect to them. */

@@ -2,14 +2,14 @@
  * Checks that a node drops a tombstone only once all members have it. Otherwise a member without
  * it, even one that is currently down, could resurrect the dead member.
  */
-import type { InstanceId } from '../../src/gossip/identity.js'
-import { restoreGossipState } from '../../src/gossip/table/persisted-state.js'
-import { SELF, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
-import { isGone } from '../../src/gossip/precedence.js'
-import { isExpectedBack } from '../../src/gossip/role.js'
-import type { VirtualHost } from '../engine/host.js'
-import type { Check, MemberChange } from './check.js'
-import type { CheckContext } from './check-context.js'
+import type { InstanceId } from '../../src/gossip/identity.ts'
+import { restoreGossipState } from '../../src/gossip/table/persisted-state.ts'
+import { SELF, type ReadonlyMemberTable } from '../../src/gossip/table/members.ts'
+import { isGone } from '../../src/gossip/precedence.ts'
+import { isExpectedBack } from '../../src/gossip/role.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import type { Check, MemberChange } from './check.ts'
+import type { CheckContext } from './check-context.ts'
 
 export class TombstoneCollectionCheck implements Check {
   readonly name = 'collection'

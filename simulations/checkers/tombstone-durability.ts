@@ -2,13 +2,13 @@
  * Checks that tombstones survive a crash: a node persists each one promptly and restores it on
  * startup.
  */
-import type { Millis } from '../../src/base/machine.js'
-import { GOSSIP_STORAGE_KEYS, restoreGossipState } from '../../src/gossip/table/persisted-state.js'
-import { SELF } from '../../src/gossip/table/members.js'
-import { isBanned, isGone } from '../../src/gossip/precedence.js'
-import type { VirtualHost } from '../engine/host.js'
-import type { Check, HostStep, MemberChange } from './check.js'
-import type { CheckContext } from './check-context.js'
+import type { Millis } from '../../src/base/machine.ts'
+import { GOSSIP_STORAGE_KEYS, restoreGossipState } from '../../src/gossip/table/persisted-state.ts'
+import { SELF } from '../../src/gossip/table/members.ts'
+import { isBanned, isGone } from '../../src/gossip/precedence.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import type { Check, HostStep, MemberChange } from './check.ts'
+import type { CheckContext } from './check-context.ts'
 
 /** The time in which a tombstone must be stored. A write takes a millisecond, so this is ample. */
 const PERSIST_DEADLINE_MS: Millis = 50

@@ -2,15 +2,15 @@
  * Checks that messages can be decoded, respect the size limit, and carry their sender's
  * incarnation. That incarnation compensates for a lost refutation.
  */
-import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
-import { SELF } from '../../src/gossip/table/members.js'
+import { decodeGossipMessage } from '../../src/gossip/wire/codec.ts'
+import { SELF } from '../../src/gossip/table/members.ts'
 import {
   ENCRYPTION_OVERHEAD_BYTES,
   MAX_SENT_FRAME_BYTES,
-} from '../../src/gossip/dissemination/message-sender.js'
-import type { SentMessage } from '../engine/network.js'
-import type { Check } from './check.js'
-import type { CheckContext } from './check-context.js'
+} from '../../src/gossip/dissemination/message-sender.ts'
+import type { SentMessage } from '../engine/network.ts'
+import type { Check } from './check.ts'
+import type { CheckContext } from './check-context.ts'
 
 /**
  * Only one in this many messages is decoded, because decoding costs more than simulating the send.

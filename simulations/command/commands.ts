@@ -3,20 +3,20 @@
  * one for the running cluster, one for scenario files, and the swarm. Their implementations are imported lazily.
  */
 import { Argument, InvalidArgumentError, Option, type Command } from 'commander'
-import { flagName } from '../../src/base/settings.js'
-import { usageError } from '../../src/cli/failure.js'
-import { apiOption } from '../../src/cli/query-options.js'
-import { profiles } from '../../src/gossip/protocol-settings.js'
-import { namedScenarios } from '../scenarios/built-in/catalogue.js'
-import { commonOptions } from '../scenarios/built-in/common-options.js'
-import { MAX_NODES, type NamedScenario } from '../scenarios/built-in/named.js'
-import { createSettingOption } from '../../src/cli/agent-command.js'
-import type { CommandContext } from '../../src/cli/command-context.js'
-import type { AxisRange, ClusterOptions, SimulateOptions } from './options.js'
-import { addScenarioHelp } from './scenario-help.js'
-import { addShowOptions } from './show.js'
-import { parseSeeds, type SeedSeries } from './sweep/seeds.js'
-import type { SwarmOptions } from './swarm/options.js'
+import { flagName } from '../../src/base/settings.ts'
+import { usageError } from '../../src/cli/failure.ts'
+import { apiOption } from '../../src/cli/query-options.ts'
+import { profiles } from '../../src/gossip/protocol-settings.ts'
+import { namedScenarios } from '../scenarios/built-in/catalogue.ts'
+import { commonOptions } from '../scenarios/built-in/common-options.ts'
+import { MAX_NODES, type NamedScenario } from '../scenarios/built-in/named.ts'
+import { createSettingOption } from '../../src/cli/agent-command.ts'
+import type { CommandContext } from '../../src/cli/command-context.ts'
+import type { AxisRange, ClusterOptions, SimulateOptions } from './options.ts'
+import { addScenarioHelp } from './scenario-help.ts'
+import { addShowOptions } from './show.ts'
+import { parseSeeds, type SeedSeries } from './sweep/seeds.ts'
+import type { SwarmOptions } from './swarm/options.ts'
 
 /** Duplicated here so that help and completion need not load the experiments. */
 const PAPER_NAMES = ['swim', 'lifeguard', 'phi-accrual', 'cassandra', 'rapid', 'rapid-conflicts']
@@ -33,14 +33,14 @@ export function addSimulations(program: Command, context: CommandContext): void 
     .command('protocols')
     .description('list the protocols and settings that --compare accepts')
     .action(async () => {
-      const { formatProtocolList } = await import('./protocols-text.js')
+      const { formatProtocolList } = await import('./protocols-text.ts')
       context.out.write(formatProtocolList())
     })
   simulate
     .command('schema')
     .description('print the JSON schema of scenario files, for editors')
     .action(async () => {
-      const { scenarioSchema } = await import('./schema.js')
+      const { scenarioSchema } = await import('./schema.ts')
       context.out.write(`${JSON.stringify(scenarioSchema(), null, 2)}\n`)
     })
   simulate
@@ -55,7 +55,7 @@ export function addSimulations(program: Command, context: CommandContext): void 
     .option('--json', 'print JSON')
     .option('--figure <FILE>', 'plot both results, as SVG or PDF')
     .action(async (name: string | undefined, options: Pick<SimulateOptions, 'json' | 'figure'>) => {
-      const { simulatePaper } = await import('./paper.js')
+      const { simulatePaper } = await import('./paper.ts')
       await simulatePaper(name, options, context)
     })
   addSwarmCommand(simulate, context)
@@ -71,7 +71,7 @@ function addScenarioCommand(
     command.addOption(createSettingOption(key, setting))
   addScenarioHelp(command, scenario)
   addCommonOptions(command).action(async (options: SimulateOptions & Record<string, unknown>) => {
-    const { simulateNamed } = await import('./simulation.js')
+    const { simulateNamed } = await import('./simulation.ts')
     await simulateNamed(scenario, applyShorthands(options, command), context)
   })
 }
@@ -122,7 +122,7 @@ function addClusterCommand(simulate: Command, context: CommandContext): void {
     .option('--save <FILE>', 'write the scenario to a YAML file, which runs without the cluster')
     .addHelpText('after', CLUSTER_HELP)
   addCommonOptions(command).action(async (options: ClusterOptions) => {
-    const { simulateCluster } = await import('./cluster/simulate-cluster.js')
+    const { simulateCluster } = await import('./cluster/simulate-cluster.ts')
     await simulateCluster(applyShorthands(options, command), context)
   })
 }
@@ -148,14 +148,14 @@ function addFileCommand(simulate: Command, context: CommandContext): void {
       return
     }
     if (given !== undefined) {
-      const { readScenarioFile } = await import('./scenario-file.js')
+      const { readScenarioFile } = await import('./scenario-file.ts')
       await readScenarioFile(file, context.cwd)
       throw usageError(
         `${flagName(given)} is an option of built-in scenarios. For a file, set one of its fields, ` +
           'as in --set nodes=50 or --set links.0.link.loss=30%.',
       )
     }
-    const { simulateFile } = await import('./simulation.js')
+    const { simulateFile } = await import('./simulation.ts')
     await simulateFile(file, applyShorthands(options, command), context)
   })
 }
@@ -292,7 +292,7 @@ function addSwarmCommand(simulate: Command, context: CommandContext): void {
     .option('--json', 'print JSON (stable; see docs/simulations.md)')
     .addHelpText('after', SWARM_HELP)
   addShowOptions(swarm).action(async (options: SwarmOptions) => {
-    const { runSwarm } = await import('./swarm/swarm.js')
+    const { runSwarm } = await import('./swarm/swarm.ts')
     await runSwarm(options, context)
   })
 }

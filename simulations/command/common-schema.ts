@@ -3,9 +3,9 @@
  * show the descriptions, see `schema.ts`.
  */
 import * as v from 'valibot'
-import { parseQuantity } from '../../src/base/quantity.js'
-import { MAX_UNSKIPPED_MS } from '../engine/scenario.js'
-import { QUANTITY_PATTERNS } from '../engine/units.js'
+import { parseQuantity } from '../../src/base/quantity.ts'
+import { MAX_UNSKIPPED_MS } from '../engine/scenario.ts'
+import { QUANTITY_PATTERNS } from '../engine/units.ts'
 
 /** YAML reads a name of digits as a number, and the nodes of most published graphs have such names. */
 export const name = v.union(

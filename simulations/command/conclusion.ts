@@ -1,20 +1,20 @@
 /** Interprets the measurements of a simulation: its main result, and murmur's trade-offs. */
-import { formatList } from '../../src/base/format-list.js'
-import { formatBytes, formatCount } from '../../src/base/quantity.js'
-import { streamThroughput } from '../../src/cluster/stream-throughput.js'
-import type { Scenario } from '../engine/scenario.js'
-import type { RunMeasurements } from '../scenarios/measures/measured.js'
-import type { Summary } from '../scenarios/measures/summary.js'
-import { getMeasure } from '../scenarios/measures/declarations.js'
+import { formatList } from '../../src/base/format-list.ts'
+import { formatBytes, formatCount } from '../../src/base/quantity.ts'
+import { streamThroughput } from '../../src/cluster/stream-throughput.ts'
+import type { Scenario } from '../engine/scenario.ts'
+import type { RunMeasurements } from '../scenarios/measures/measured.ts'
+import type { Summary } from '../scenarios/measures/summary.ts'
+import { getMeasure } from '../scenarios/measures/declarations.ts'
 import {
   formatMeasure,
   INAPPLICABLE,
   isUnfinished,
   UNFINISHED,
-} from '../scenarios/measures/labels.js'
-import { describeRunBound } from './false-alarm-bound.js'
-import type { SimulationPlan } from './plan.js'
-import type { VariantResult } from './run-plan.js'
+} from '../scenarios/measures/labels.ts'
+import { describeRunBound } from './false-alarm-bound.ts'
+import type { SimulationPlan } from './plan.ts'
+import type { VariantResult } from './run-plan.ts'
 
 /** The results of murmur, and of the protocol that it is compared with, if any. */
 export interface Results {

@@ -1,17 +1,17 @@
 /** Loads custom protocols from the modules named in `--compare ./mine.mjs`. */
 import { basename, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { getOrCompute } from '../../src/base/cache.js'
-import { errorMessage } from '../../src/base/error-details.js'
-import type { SimulatedProtocol } from '../../src/base/simulated-protocol.js'
-import type { CustomProtocolCode } from '../protocols/configurations.js'
-import { importProtocol } from '../protocols/custom/import-protocol.js'
-import { readOwnMeasures } from '../protocols/custom/own-measures.js'
-import { configureCustomProtocol, type VariantOrProblems } from '../protocols/protocol-names.js'
-import { keepsAllMembers } from '../scenarios/role-trials.js'
-import { usageError } from '../../src/cli/failure.js'
-import type { ProtocolFlag, ProtocolModules } from './plan.js'
-import { isModulePath, parseComparedProtocols, type ComparedProtocol } from './protocol-list.js'
+import { getOrCompute } from '../../src/base/cache.ts'
+import { errorMessage } from '../../src/base/error-details.ts'
+import type { SimulatedProtocol } from '../../src/base/simulated-protocol.ts'
+import type { CustomProtocolCode } from '../protocols/configurations.ts'
+import { importProtocol } from '../protocols/custom/import-protocol.ts'
+import { readOwnMeasures } from '../protocols/custom/own-measures.ts'
+import { configureCustomProtocol, type VariantOrProblems } from '../protocols/protocol-names.ts'
+import { keepsAllMembers } from '../scenarios/role-trials.ts'
+import { usageError } from '../../src/cli/failure.ts'
+import type { ProtocolFlag, ProtocolModules } from './plan.ts'
+import { isModulePath, parseComparedProtocols, type ComparedProtocol } from './protocol-list.ts'
 
 /**
  * Loads the entries of `--compare` or `--protocols` that are files.

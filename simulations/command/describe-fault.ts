@@ -1,12 +1,12 @@
 /** Describes the faults of a scenario in English, for `--dry-run`. */
-import { formatPercent } from '../../src/base/format-percent.js'
-import { assertNever } from '../../src/base/assert.js'
-import { formatList } from '../../src/base/format-list.js'
-import type { Fault } from '../engine/fault.js'
-import type { Delay } from '../engine/delay.js'
-import type { LinkOverride } from '../engine/links.js'
-import { getFaultDuration } from '../engine/scenario.js'
-import type { PlannedGraph } from '../engine/graph.js'
+import { formatPercent } from '../../src/base/format-percent.ts'
+import { assertNever } from '../../src/base/assert.ts'
+import { formatList } from '../../src/base/format-list.ts'
+import type { Fault } from '../engine/fault.ts'
+import type { Delay } from '../engine/delay.ts'
+import type { LinkOverride } from '../engine/links.ts'
+import { getFaultDuration } from '../engine/scenario.ts'
+import type { PlannedGraph } from '../engine/graph.ts'
 
 const SHORT = { dropZeros: true }
 

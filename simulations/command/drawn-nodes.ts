@@ -1,9 +1,9 @@
 /** Draws the nodes of the faults that give a share or a count in place of names. */
-import type { Random } from '../../src/base/random.js'
-import type { Fault } from '../engine/fault.js'
-import type { PlannedNode } from '../engine/scenario.js'
-import { listFaultNodes, type FileProblem, type NodeReference } from './file-problems.js'
-import type { GossipScenarioFile } from './scenario-schema.js'
+import type { Random } from '../../src/base/random.ts'
+import type { Fault } from '../engine/fault.ts'
+import type { PlannedNode } from '../engine/scenario.ts'
+import { listFaultNodes, type FileProblem, type NodeReference } from './file-problems.ts'
+import type { GossipScenarioFile } from './scenario-schema.ts'
 
 type WrittenStep = GossipScenarioFile['steps'][number]
 type WrittenFault = WrittenStep['fault']

@@ -1,22 +1,22 @@
 /** `--dry-run`: describes what a simulation would do, without running it. */
-import { formatList } from '../../src/base/format-list.js'
-import { DEFAULT_VARIANT } from '../protocols/configurations.js'
+import { formatList } from '../../src/base/format-list.ts'
+import { DEFAULT_VARIANT } from '../protocols/configurations.ts'
 import {
   getClusterSize,
   getPlannedEnd,
   listChangedSettings,
   type Scenario,
-} from '../engine/scenario.js'
-import { formatTable } from '../../src/cli/layout/table.js'
-import { capitalize } from './conclusion.js'
+} from '../engine/scenario.ts'
+import { formatTable } from '../../src/cli/layout/table.ts'
+import { capitalize } from './conclusion.ts'
 import {
   describeFault,
   describeGraph,
   describeLink,
   formatCores,
   formatScenarioTime,
-} from './describe-fault.js'
-import type { SimulationPlan } from './plan.js'
+} from './describe-fault.ts'
+import type { SimulationPlan } from './plan.ts'
 
 const MAX_PRINTED_STEPS = 30
 

@@ -1,7 +1,7 @@
 /** States how little a count of no false alarms proves, and what that count leaves out. */
-import { formatCount } from '../../src/base/quantity.js'
-import type { Summary } from '../scenarios/measures/summary.js'
-import type { RunGroup } from './sweep/tally.js'
+import { formatCount } from '../../src/base/quantity.ts'
+import type { Summary } from '../scenarios/measures/summary.ts'
+import type { RunGroup } from './sweep/tally.ts'
 
 /** A Poisson process with a mean of this many events has none with a probability of 5 %. */
 const EXCLUDED_MEAN = 3

@@ -2,7 +2,7 @@
  * Schemas of the faults in scenario files. Editors and docs/scenarios.md show these descriptions.
  */
 import * as v from 'valibot'
-import { LONG_SPAN_KINDS } from '../swarm/long-spans.js'
+import { LONG_SPAN_KINDS } from '../swarm/long-spans.ts'
 import {
   cores,
   describedVariant,
@@ -13,7 +13,7 @@ import {
   share,
   signedSpan,
   span,
-} from './common-schema.js'
+} from './common-schema.ts'
 
 const disk = v.picklist(['kept', 'lost', 'old', 'found'], 'must be kept, lost, old or found')
 const way = v.picklist(['in', 'out', 'both'], 'must be in, out or both')

@@ -2,8 +2,8 @@
  * Addresses the fields of a scenario file by their paths, such as `steps.0.fault.every`, so that a
  * command can change or sweep them. Error messages spell the paths in the same way.
  */
-import type { FileProblem } from './file-problems.js'
-import { gossipScenarioSchema, NODE_FORMS } from './scenario-schema.js'
+import type { FileProblem } from './file-problems.ts'
+import { gossipScenarioSchema, NODE_FORMS } from './scenario-schema.ts'
 
 /** New values by path, as the file would give them. */
 export type FieldOverrides = Readonly<Record<string, unknown>>

@@ -1,10 +1,10 @@
 /** Validation errors in scenario files, each with a path and a message. */
 import * as v from 'valibot'
-import { findClosestName } from '../../src/base/closest-name.js'
-import type { Fault } from '../engine/fault.js'
-import type { LongSpan } from '../swarm/long-spans.js'
-import type { PlannedNode } from '../engine/scenario.js'
-import { isNodeListField, type Locations } from './locations.js'
+import { findClosestName } from '../../src/base/closest-name.ts'
+import type { Fault } from '../engine/fault.ts'
+import type { LongSpan } from '../swarm/long-spans.ts'
+import type { PlannedNode } from '../engine/scenario.ts'
+import { isNodeListField, type Locations } from './locations.ts'
 
 export interface FileProblem {
   readonly path: string

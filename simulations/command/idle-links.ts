@@ -2,9 +2,9 @@
  * Finds the entries of `links` and the network faults that have no effect on any link. The run is
  * still valid, so these cause warnings instead of errors.
  */
-import { findClosestName } from '../../src/base/closest-name.js'
-import type { Millis } from '../../src/base/machine.js'
-import type { FaultStep } from '../engine/fault.js'
+import { findClosestName } from '../../src/base/closest-name.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import type { FaultStep } from '../engine/fault.ts'
 import {
   createLinkMatcher,
   groupAlikeNodes,
@@ -14,10 +14,10 @@ import {
   type LinkSelector,
   type LocatedNode,
   type NodePair,
-} from '../engine/link-selection.js'
-import type { LinkOverride } from '../engine/links.js'
-import { isLinkFault, listSelectors, matchFault } from '../scenarios/measures/network-state.js'
-import type { FileProblem } from './file-problems.js'
+} from '../engine/link-selection.ts'
+import type { LinkOverride } from '../engine/links.ts'
+import { isLinkFault, listSelectors, matchFault } from '../scenarios/measures/network-state.ts'
+import type { FileProblem } from './file-problems.ts'
 
 /** An entry, option or fault that sets properties of links for some time. */
 interface TimedOverride extends LinkOverride {

@@ -1,5 +1,5 @@
 /** Lets the faults and links of a scenario file name a datacenter or a rack in place of its nodes. */
-import type { PlannedNode } from '../engine/scenario.js'
+import type { PlannedNode } from '../engine/scenario.ts'
 
 /** The fields of a fault or link that list nodes. `sides` is a list of such lists. */
 const NODE_LIST_FIELDS = ['nodes', 'from', 'to', 'sides']

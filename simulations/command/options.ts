@@ -1,6 +1,6 @@
 /** The options common to all simulations. */
-import type { ShowOptions } from './show.js'
-import type { SeedSeries } from './sweep/seeds.js'
+import type { ShowOptions } from './show.ts'
+import type { SeedSeries } from './sweep/seeds.ts'
 
 export type AxisRange = readonly [min: number, max: number]
 

@@ -1,13 +1,13 @@
 /** The files of `--report` and `--figure`: the check of their paths, and their writing. */
 import { access, constants, mkdir, stat } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
-import { errorMessage } from '../../src/base/error-details.js'
-import { escapeText } from '../../src/base/escape-text.js'
-import type { CommandContext } from '../../src/cli/command-context.js'
-import { CommandFailure, usageError } from '../../src/cli/failure.js'
-import { writeFileAtomically } from '../../src/cli/text-files.js'
-import { warn } from './ignored-input.js'
-import type { SimulateOptions } from './options.js'
+import { errorMessage } from '../../src/base/error-details.ts'
+import { escapeText } from '../../src/base/escape-text.ts'
+import type { CommandContext } from '../../src/cli/command-context.ts'
+import { CommandFailure, usageError } from '../../src/cli/failure.ts'
+import { writeFileAtomically } from '../../src/cli/text-files.ts'
+import { warn } from './ignored-input.ts'
+import type { SimulateOptions } from './options.ts'
 
 const OTHER_IMAGE_FILE = /\.(?:png|jpe?g|gif|webp|avif|bmp|tiff?|e?ps|emf)$/i
 

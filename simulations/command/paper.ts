@@ -1,19 +1,19 @@
 /**
  * `murmur simulate paper`: reproduces a published experiment, and prints both results side by side.
  */
-import { papers } from '../scenarios/papers/catalogue.js'
-import type { Paper } from '../scenarios/papers/paper.js'
-import type { Summary } from '../scenarios/measures/summary.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { findClosestName } from '../../src/base/closest-name.js'
-import { createColours, type CommandContext } from '../../src/cli/command-context.js'
-import { CommandFailure, usageError } from '../../src/cli/failure.js'
-import { formatPaddedTable } from '../../src/cli/layout/table.js'
-import { wrap } from '../../src/cli/terminal/clip.js'
-import type { SimulateOptions } from './options.js'
-import { prepareOutputFiles } from './output-files.js'
-import { limitThreadsByMemory, runBatch } from './run-plan.js'
-import { estimateWork, type RunBatch } from './runner/runner.js'
+import { papers } from '../scenarios/papers/catalogue.ts'
+import type { Paper } from '../scenarios/papers/paper.ts'
+import type { Summary } from '../scenarios/measures/summary.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { findClosestName } from '../../src/base/closest-name.ts'
+import { createColours, type CommandContext } from '../../src/cli/command-context.ts'
+import { CommandFailure, usageError } from '../../src/cli/failure.ts'
+import { formatPaddedTable } from '../../src/cli/layout/table.ts'
+import { wrap } from '../../src/cli/terminal/clip.ts'
+import type { SimulateOptions } from './options.ts'
+import { prepareOutputFiles } from './output-files.ts'
+import { limitThreadsByMemory, runBatch } from './run-plan.ts'
+import { estimateWork, type RunBatch } from './runner/runner.ts'
 
 const MAX_LINE_COLUMNS = 100
 
@@ -51,8 +51,8 @@ export async function simulatePaper(
   const { source, claim, setup, differences } = paper
   const table = paper.table(summaries)
   if (options.figure !== undefined) {
-    const { plotPaperComparison } = await import('./report/paper-drawing.js')
-    const { writeFigure } = await import('./report/figure.js')
+    const { plotPaperComparison } = await import('./report/paper-drawing.ts')
+    const { writeFigure } = await import('./report/figure.ts')
     const command = `murmur simulate paper ${name}`
     await writeFigure(options.figure, [plotPaperComparison(paper, table)], { command }, context)
   }

@@ -1,12 +1,12 @@
 /** The options, settings and fields of an experiment, as its outputs name them and print their values. */
-import { parseQuantity } from '../../src/base/quantity.js'
-import type { SettingDeclarations } from '../../src/base/settings.js'
-import type { ProtocolVariant } from '../protocols/configurations.js'
-import { namedScenarios } from '../scenarios/built-in/catalogue.js'
-import { commonOptions } from '../scenarios/built-in/common-options.js'
-import { findUnit, formatQuantity, isQuantityUnit } from '../engine/units.js'
-import { findFieldUnit, isFieldPath } from './file-fields.js'
-import { simulatedSettings } from './setting-overrides.js'
+import { parseQuantity } from '../../src/base/quantity.ts'
+import type { SettingDeclarations } from '../../src/base/settings.ts'
+import type { ProtocolVariant } from '../protocols/configurations.ts'
+import { namedScenarios } from '../scenarios/built-in/catalogue.ts'
+import { commonOptions } from '../scenarios/built-in/common-options.ts'
+import { findUnit, formatQuantity, isQuantityUnit } from '../engine/units.ts'
+import { findFieldUnit, isFieldPath } from './file-fields.ts'
+import { simulatedSettings } from './setting-overrides.ts'
 
 /** An option has the same unit in every scenario that has it. */
 const DECLARATIONS: SettingDeclarations = {

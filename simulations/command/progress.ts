@@ -1,8 +1,8 @@
 /**
  * Reports the progress of simulations on stderr: a bar in a terminal, otherwise an occasional line.
  */
-import { runAbortable, type CommandContext } from '../../src/cli/command-context.js'
-import { createProgress, type Progress } from '../../src/cli/terminal/progress.js'
+import { runAbortable, type CommandContext } from '../../src/cli/command-context.ts'
+import { createProgress, type Progress } from '../../src/cli/terminal/progress.ts'
 
 /** Also the delay before the first line, so that short runs print nothing. */
 const LOG_INTERVAL_MS = 10_000

@@ -1,7 +1,7 @@
 /** Parses and formats the value of `--compare` and `--protocols`. */
-import { usageError } from '../../src/cli/failure.js'
-import { findVariant, type ProtocolVariant } from '../protocols/configurations.js'
-import { findBuiltInProtocol } from '../protocols/catalogue.js'
+import { usageError } from '../../src/cli/failure.ts'
+import { findVariant, type ProtocolVariant } from '../protocols/configurations.ts'
+import { findBuiltInProtocol } from '../protocols/catalogue.ts'
 
 /** A protocol with one value for each of its given settings. */
 export interface ComparedProtocol {

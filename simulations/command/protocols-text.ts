@@ -1,10 +1,10 @@
 /** `murmur simulate protocols`: lists the protocols and settings that `--compare` accepts. */
-import { describeValidRange, type SettingDeclarations } from '../../src/base/settings.js'
-import { protocolVariants } from '../protocols/configurations.js'
-import { memberlistSettings } from '../protocols/protocol-names.js'
-import { builtInProtocols, membershipProtocols } from '../protocols/catalogue.js'
-import { EPIDEMIC_MODES, epidemicSettings } from '../protocols/epidemic.js'
-import { formatDefinitions, formatParagraph } from './text-layout.js'
+import { describeValidRange, type SettingDeclarations } from '../../src/base/settings.ts'
+import { protocolVariants } from '../protocols/configurations.ts'
+import { memberlistSettings } from '../protocols/protocol-names.ts'
+import { builtInProtocols, membershipProtocols } from '../protocols/catalogue.ts'
+import { EPIDEMIC_MODES, epidemicSettings } from '../protocols/epidemic.ts'
+import { formatDefinitions, formatParagraph } from './text-layout.ts'
 
 function formatSettings(settings: SettingDeclarations): string[] {
   return formatDefinitions(

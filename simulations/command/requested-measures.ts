@@ -1,10 +1,10 @@
 /** Decides from the options which measures a command reports, and so how long its runs last. */
-import { usageError } from '../../src/cli/failure.js'
-import { findScope, listScopeMeasures, type RunScope } from '../scenarios/measures/scope.js'
-import { INFORMED_CURVE, resolveMeasure } from './measure-option.js'
-import type { SimulateOptions } from './options.js'
-import { listMainMeasures, type SimulationPlan } from './plan.js'
-import { toTranscriptFilter } from './show.js'
+import { usageError } from '../../src/cli/failure.ts'
+import { findScope, listScopeMeasures, type RunScope } from '../scenarios/measures/scope.ts'
+import { INFORMED_CURVE, resolveMeasure } from './measure-option.ts'
+import type { SimulateOptions } from './options.ts'
+import { listMainMeasures, type SimulationPlan } from './plan.ts'
+import { toTranscriptFilter } from './show.ts'
 
 export interface RequestedMeasures {
   /** The keys that `--measure` selects. The first is plotted. */

@@ -3,13 +3,13 @@
  * `RingScenario` explains the fields.
  */
 import * as v from 'valibot'
-import { isDetectorSetting } from '../../src/cluster/detector-overrides.js'
-import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { MOVEMENTS, REPLICA_FAULTS } from '../swarm/ring/drills/combinations.js'
-import { DRILL_EPISODES } from '../swarm/ring/drills/drill-plan.js'
-import { cores, links, name, names, scenarioName, span, integerInRange } from './common-schema.js'
-import { faults, FAULT_KIND_NAMES, longSpan } from './fault-schema.js'
-import { plannedNode } from './scenario-schema.js'
+import { isDetectorSetting } from '../../src/cluster/detector-overrides.ts'
+import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { MOVEMENTS, REPLICA_FAULTS } from '../swarm/ring/drills/combinations.ts'
+import { DRILL_EPISODES } from '../swarm/ring/drills/drill-plan.ts'
+import { cores, links, name, names, scenarioName, span, integerInRange } from './common-schema.ts'
+import { faults, FAULT_KIND_NAMES, longSpan } from './fault-schema.ts'
+import { plannedNode } from './scenario-schema.ts'
 
 const flag = v.boolean('must be true or false')
 const YEAR_MS = 365 * 86_400_000

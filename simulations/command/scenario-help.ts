@@ -1,13 +1,13 @@
 /** Tells the user of a scenario's command which settings and measures matter for it. */
 import { Option, type Command } from 'commander'
-import { flagName } from '../../src/base/settings.js'
-import { usageError } from '../../src/cli/failure.js'
-import { formatTable } from '../../src/cli/layout/table.js'
-import { wrapParagraph } from '../../src/cli/terminal/clip.js'
-import { protocolSettings } from '../../src/gossip/protocol-settings.js'
-import { plannedRingSettings } from '../engine/scenario.js'
-import type { NamedScenario } from '../scenarios/built-in/named.js'
-import { describeMeasures } from './measure-option.js'
+import { flagName } from '../../src/base/settings.ts'
+import { usageError } from '../../src/cli/failure.ts'
+import { formatTable } from '../../src/cli/layout/table.ts'
+import { wrapParagraph } from '../../src/cli/terminal/clip.ts'
+import { protocolSettings } from '../../src/gossip/protocol-settings.ts'
+import { plannedRingSettings } from '../engine/scenario.ts'
+import type { NamedScenario } from '../scenarios/built-in/named.ts'
+import { describeMeasures } from './measure-option.ts'
 
 const HELP_COLUMNS = 100
 

@@ -2,9 +2,9 @@
  * `--show messages`: selects the messages of a simulated run that are printed before its outcome.
  */
 import { InvalidArgumentError, Option, type Command } from 'commander'
-import { escapeText } from '../../src/base/escape-text.js'
-import { parseQuantity } from '../../src/base/quantity.js'
-import type { TranscriptFilter } from '../swarm/transcript.js'
+import { escapeText } from '../../src/base/escape-text.ts'
+import { parseQuantity } from '../../src/base/quantity.ts'
+import type { TranscriptFilter } from '../swarm/transcript.ts'
 
 export interface ShowOptions {
   readonly show?: 'messages'

@@ -2,25 +2,25 @@
  * Formats the outcome of a simulation as text: the answer, the measurements behind it, and the
  * command that reproduces it.
  */
-import { formatCount } from '../../src/base/quantity.js'
-import { MAX_VIOLATIONS } from '../checkers/inspector.js'
-import type { ProtocolVariant } from '../protocols/configurations.js'
+import { formatCount } from '../../src/base/quantity.ts'
+import { MAX_VIOLATIONS } from '../checkers/inspector.ts'
+import type { ProtocolVariant } from '../protocols/configurations.ts'
 import {
   collectOwnMeasures,
   getMeasure,
   measureDeclarations,
-} from '../scenarios/measures/declarations.js'
-import { formatMeasure, isUnfinished } from '../scenarios/measures/labels.js'
-import type { RunScope } from '../scenarios/measures/scope.js'
-import type { Summary } from '../scenarios/measures/summary.js'
-import { formatPaddedTable } from '../../src/cli/layout/table.js'
-import type { Colours } from '../../src/cli/command-context.js'
-import { describeAnswer } from './conclusion.js'
-import { describeRunConditions } from './conditions.js'
-import type { SimulateJson } from './outcome.js'
-import { listMainMeasures, type SimulationPlan } from './plan.js'
-import type { VariantResult } from './run-plan.js'
-import { formatDefinitions, formatIndentedTable, formatParagraph } from './text-layout.js'
+} from '../scenarios/measures/declarations.ts'
+import { formatMeasure, isUnfinished } from '../scenarios/measures/labels.ts'
+import type { RunScope } from '../scenarios/measures/scope.ts'
+import type { Summary } from '../scenarios/measures/summary.ts'
+import { formatPaddedTable } from '../../src/cli/layout/table.ts'
+import type { Colours } from '../../src/cli/command-context.ts'
+import { describeAnswer } from './conclusion.ts'
+import { describeRunConditions } from './conditions.ts'
+import type { SimulateJson } from './outcome.ts'
+import { listMainMeasures, type SimulationPlan } from './plan.ts'
+import type { VariantResult } from './run-plan.ts'
+import { formatDefinitions, formatIndentedTable, formatParagraph } from './text-layout.ts'
 
 /** Later violations are often consequences of the first. `--json` has all of them. */
 export const MAX_PRINTED_VIOLATIONS = 5

@@ -1,11 +1,11 @@
 /** Estimates how much of the member tables a scenario changes, because only unchanged entries are shared. */
-import type { Millis } from '../../src/base/machine.js'
-import { exp } from '../../src/base/math.js'
-import { typicalDelay } from '../engine/delay.js'
-import type { Fault } from '../engine/fault.js'
-import type { LinkSelector } from '../engine/link-selection.js'
-import { getFaultDuration, getPlannedEnd, type Scenario } from '../engine/scenario.js'
-import { getExpectedUpdates } from '../scenarios/measures/announce.js'
+import type { Millis } from '../../src/base/machine.ts'
+import { exp } from '../../src/base/math.ts'
+import { typicalDelay } from '../engine/delay.ts'
+import type { Fault } from '../engine/fault.ts'
+import type { LinkSelector } from '../engine/link-selection.ts'
+import { getFaultDuration, getPlannedEnd, type Scenario } from '../engine/scenario.ts'
+import { getExpectedUpdates } from '../scenarios/measures/announce.ts'
 
 /** Fitted to `loss` from 10 to 40 %: the suspicions of a member in each second, if all probes fail. */
 const SUSPICION_RATE = 1.3

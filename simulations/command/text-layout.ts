@@ -1,7 +1,7 @@
 /** Lays out the tables and paragraphs of a simulation's text output. */
-import type { Colours } from '../../src/cli/command-context.js'
-import { formatTable } from '../../src/cli/layout/table.js'
-import { visibleLength, wrapParagraph } from '../../src/cli/terminal/clip.js'
+import type { Colours } from '../../src/cli/command-context.ts'
+import { formatTable } from '../../src/cli/layout/table.ts'
+import { visibleLength, wrapParagraph } from '../../src/cli/terminal/clip.ts'
 
 /** Fixed, so that the output of a run is the same on every terminal. */
 const TEXT_COLUMNS = 80

@@ -3,7 +3,7 @@
  * thread may take it.
  */
 import { Worker } from 'node:worker_threads'
-import { assertDefined } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.ts'
 
 interface PendingTask<Task, Result> {
   readonly task: Task

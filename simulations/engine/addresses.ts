@@ -1,5 +1,5 @@
 /** The first address of each host, which follows from its index. */
-import type { Address } from '../../src/base/machine.js'
+import type { Address } from '../../src/base/machine.ts'
 
 const PREFIX = '10.'
 const SUFFIX = ':7946'

@@ -1,6 +1,6 @@
 /** Simulated world time, and a host's monotonic clock, which may jump ahead or drift. */
-import { assert } from '../../src/base/assert.js'
-import { NEVER, type Millis } from '../../src/base/machine.js'
+import { assert } from '../../src/base/assert.ts'
+import { NEVER, type Millis } from '../../src/base/machine.ts'
 
 /** Microseconds since the start of the simulation. Always an integer, so that sums are exact. */
 export type Micros = number

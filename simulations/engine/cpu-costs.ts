@@ -1,7 +1,7 @@
 /** The CPU time that the work of a simulated agent costs. */
-import { STREAM_IDLE_TIMEOUT_MS } from '../../src/base/machine.js'
-import type { Address, Channel, Effect } from '../../src/base/machine.js'
-import { toMicros, type Micros } from './clock.js'
+import { STREAM_IDLE_TIMEOUT_MS } from '../../src/base/machine.ts'
+import type { Address, Channel, Effect } from '../../src/base/machine.ts'
+import { toMicros, type Micros } from './clock.ts'
 
 /** Measured on real agents by `bench/cpu-costs.ts`. */
 export const AGENT_CPU_COSTS_US = {

@@ -2,11 +2,11 @@
  * Distributions of message delay. Sampling uses only exactly specified arithmetic, so that a run is
  * identical on every machine.
  */
-import { assertNever } from '../../src/base/assert.js'
-import type { Millis } from '../../src/base/machine.js'
-import { exp, ln } from '../../src/base/math.js'
-import type { Random } from '../../src/base/random.js'
-import { quantile, sortAscending } from './statistics.js'
+import { assertNever } from '../../src/base/assert.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import { exp, ln } from '../../src/base/math.ts'
+import type { Random } from '../../src/base/random.ts'
+import { quantile, sortAscending } from './statistics.ts'
 
 export type Delay =
   /** Every message takes `of`. */

@@ -3,14 +3,14 @@
  * machine that a host runs. Kinds and fields are those of scenario files: `span` is a fault's
  * duration, and `share` a fraction from 0 to 1.
  */
-import { assertNever } from '../../src/base/assert.js'
-import type { Address, Machine, Millis } from '../../src/base/machine.js'
-import type { NetworkFault } from './network-faults.js'
-import { toMicros } from './clock.js'
-import type { VirtualHost } from './host.js'
-import type { Kernel } from './kernel.js'
-import type { MachineEvent } from './process-driver.js'
-import type { LinkOverride } from './links.js'
+import { assertNever } from '../../src/base/assert.ts'
+import type { Address, Machine, Millis } from '../../src/base/machine.ts'
+import type { NetworkFault } from './network-faults.ts'
+import { toMicros } from './clock.ts'
+import type { VirtualHost } from './host.ts'
+import type { Kernel } from './kernel.ts'
+import type { MachineEvent } from './process-driver.ts'
+import type { LinkOverride } from './links.ts'
 
 export type Disturbance =
   | { readonly kind: 'start' | 'crash' | 'readdress'; readonly nodes: readonly string[] }

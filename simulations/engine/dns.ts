@@ -2,8 +2,8 @@
  * DNS names that list all processes of a cluster, as a headless service of Kubernetes does. Answers
  * are stale: an address stays listed for a while after its process has ended.
  */
-import { NEVER, type Address, type Millis } from '../../src/base/machine.js'
-import type { VirtualHost } from './host.js'
+import { NEVER, type Address, type Millis } from '../../src/base/machine.ts'
+import type { VirtualHost } from './host.ts'
 
 interface DnsRecord {
   readonly host: VirtualHost

@@ -2,12 +2,12 @@
  * The steps of a scenario as plain data, so that they can be drawn from a seed, stored in files and
  * shrunk.
  */
-import { at } from '../../src/base/assert.js'
-import type { Millis } from '../../src/base/machine.js'
-import { encodeUtf8 } from '../../src/base/utf8.js'
-import type { NodeCommand } from '../../src/node/node.js'
-import { injectDisturbance, type Disturbance } from './disturbance.js'
-import type { World } from './world.js'
+import { at } from '../../src/base/assert.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import { encodeUtf8 } from '../../src/base/utf8.ts'
+import type { NodeCommand } from '../../src/node/node.ts'
+import { injectDisturbance, type Disturbance } from './disturbance.ts'
+import type { World } from './world.ts'
 
 /**
  * Commands from operators and applications. They are not faults, but are scheduled in the same way.

@@ -3,7 +3,7 @@
  * loops nor double edges. Nodes are known by their positions in the scenario. The edges lie in typed
  * arrays, because an object for each would not let a million nodes fit into memory.
  */
-import { Random } from '../../src/base/random.js'
+import { Random } from '../../src/base/random.ts'
 
 export type Edge = readonly [one: number, other: number]
 

@@ -3,7 +3,7 @@
  * deterministic. Sifting moves only numbers in typed arrays, because this is the simulator's hot
  * path.
  */
-import { assert, assertDefined } from '../../src/base/assert.js'
+import { assert, assertDefined } from '../../src/base/assert.ts'
 
 const ARITY_BITS = 2
 /** A 4-ary tree is half as deep as a binary one. */

@@ -6,8 +6,8 @@
  * end. The jumps therefore start small and grow, and the nodes run in between: no timer fires later
  * than at four times its distance from the start of the stretch, and periodic work runs once per jump.
  */
-import { assert } from '../../src/base/assert.js'
-import type { Millis } from '../../src/base/machine.js'
+import { assert } from '../../src/base/assert.ts'
+import type { Millis } from '../../src/base/machine.ts'
 
 /** The nodes run for this long after the start of a stretch, to react to what began it. */
 const REACTION_MS: Millis = 30_000

@@ -1,9 +1,9 @@
 /** The links that pass nothing for a whole run, and the sides into which they split the nodes. */
-import { at } from '../../src/base/assert.js'
-import { memoize } from '../../src/base/cache.js'
-import { groupAlikeNodes, type LocatedNode } from './link-selection.js'
-import { LinkTable } from './link-table.js'
-import { FAULT_FREE_LINK, type Link, type LinkOverride } from './links.js'
+import { at } from '../../src/base/assert.ts'
+import { memoize } from '../../src/base/cache.ts'
+import { groupAlikeNodes, type LocatedNode } from './link-selection.ts'
+import { LinkTable } from './link-table.ts'
+import { FAULT_FREE_LINK, type Link, type LinkOverride } from './links.ts'
 
 /**
  * The nodes must agree over links that lose up to this much, as the swarm's do. Beyond it, an

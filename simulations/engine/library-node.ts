@@ -2,20 +2,20 @@
  * Runs the state machine of `createMembership` on a simulated host. The simulator and its checks
  * expect a `Node`, so this class overrides what they use. The inherited node is never started.
  */
-import type { Address, Channel, Effect, Millis } from '../../src/base/machine.js'
-import type { StreamCloseReason, Ticket } from '../../src/base/machine.js'
-import { readUtf8 } from '../../src/base/utf8.js'
-import { Node, type NodeCommand, type NodeEvent } from '../../src/node/node.js'
-import type { NodeOptions } from '../../src/node/node-components.js'
-import type { QueueStats } from '../../src/gossip/gossip.js'
-import type { ReadonlyMemberTable } from '../../src/gossip/table/members.js'
-import type { GossipView } from '../../src/gossip/view.js'
-import type { ClusterMember, MemberListChange } from '../../src/membership/member-list.js'
+import type { Address, Channel, Effect, Millis } from '../../src/base/machine.ts'
+import type { StreamCloseReason, Ticket } from '../../src/base/machine.ts'
+import { readUtf8 } from '../../src/base/utf8.ts'
+import { Node, type NodeCommand, type NodeEvent } from '../../src/node/node.ts'
+import type { NodeOptions } from '../../src/node/node-components.ts'
+import type { QueueStats } from '../../src/gossip/gossip.ts'
+import type { ReadonlyMemberTable } from '../../src/gossip/table/members.ts'
+import type { GossipView } from '../../src/gossip/view.ts'
+import type { ClusterMember, MemberListChange } from '../../src/membership/member-list.ts'
 import {
   MemberMachine,
   type MemberCommand,
   type MemberEvent,
-} from '../../src/membership/member-machine.js'
+} from '../../src/membership/member-machine.ts'
 
 type Effects = readonly Effect<NodeEvent>[]
 

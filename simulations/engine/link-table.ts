@@ -2,14 +2,14 @@
  * The properties of all links: a default, and overrides of which the later ones win. That of a graph
  * counts as the last, because no fault creates an edge.
  */
-import { getOrCompute } from '../../src/base/cache.js'
+import { getOrCompute } from '../../src/base/cache.ts'
 import {
   groupAlikeNodes,
   listRepresentativeLinks,
   SelectorIndex,
   type LinkSelector,
   type LocatedNode,
-} from './link-selection.js'
+} from './link-selection.ts'
 
 type Override<Link> = LinkSelector & { readonly link: Partial<Link> }
 

@@ -2,12 +2,12 @@
  * Models messages in flight. Datagrams may be delayed, lost, duplicated, reordered and queued.
  * Stream frames are never lost; packet loss only delays them.
  */
-import { NEVER, type Millis } from '../../src/base/machine.js'
-import type { Random } from '../../src/base/random.js'
-import { toMicros, type Micros } from './clock.js'
-import { drawDelay, type Delay } from './delay.js'
-import type { LinkSelector, LocatedNode } from './link-selection.js'
-import { LinkTable } from './link-table.js'
+import { NEVER, type Millis } from '../../src/base/machine.ts'
+import type { Random } from '../../src/base/random.ts'
+import { toMicros, type Micros } from './clock.ts'
+import { drawDelay, type Delay } from './delay.ts'
+import type { LinkSelector, LocatedNode } from './link-selection.ts'
+import { LinkTable } from './link-table.ts'
 
 export interface Link {
   readonly delay: Delay

@@ -2,8 +2,8 @@
  * Temporary network faults between sets of hosts: one-way cuts, partitions, packet loss, delay,
  * refused connections and duplicated frames.
  */
-import { assertNever } from '../../src/base/assert.js'
-import type { Micros } from './clock.js'
+import { assertNever } from '../../src/base/assert.ts'
+import type { Micros } from './clock.ts'
 
 /** A set of host indexes. */
 type Hosts = ReadonlySet<number>

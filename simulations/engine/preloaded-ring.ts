@@ -2,21 +2,21 @@
  * Creates a large cluster with a preloaded ring: the members know each other and have the first
  * record on disk. Discovery and bootstrap would take far longer than the change under test.
  */
-import { assertDefined } from '../../src/base/assert.js'
-import { ringKeys } from '../../src/cluster/changes/wire/durable-ring.js'
-import type { JoiningNode } from '../../src/cluster/change-request.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { ringKeys } from '../../src/cluster/changes/wire/durable-ring.ts'
+import type { JoiningNode } from '../../src/cluster/change-request.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
 import {
   decodeRecord,
   encodeRecord,
   type EncodedRecord,
-} from '../../src/cluster/record/record-codec.js'
-import type { ConfigEntry } from '../../src/cluster/record/record.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import type { VirtualHost } from './host.js'
-import type { PlannedRing } from './scenario.js'
-import { World, type WorldOptions } from './world.js'
+} from '../../src/cluster/record/record-codec.ts'
+import type { ConfigEntry } from '../../src/cluster/record/record.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import type { VirtualHost } from './host.ts'
+import type { PlannedRing } from './scenario.ts'
+import { World, type WorldOptions } from './world.ts'
 
 export interface PreloadedRingOptions {
   readonly nodes: number

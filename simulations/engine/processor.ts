@@ -1,7 +1,7 @@
 /** CPU cores shared by several processes, which get their turns first come, first served. */
-import { at } from '../../src/base/assert.js'
-import { NEVER } from '../../src/base/machine.js'
-import type { Micros } from './clock.js'
+import { at } from '../../src/base/assert.ts'
+import { NEVER } from '../../src/base/machine.ts'
+import type { Micros } from './clock.ts'
 
 /** The longest turn of a process on a core, as under Linux. */
 export const TIME_SLICE_US: Micros = 3000

@@ -1,11 +1,11 @@
 /** Plays the operator and the agents' shutdown in a scenario that has a ring. */
-import type { Millis } from '../../src/base/machine.js'
-import { describeChange, type RingChange } from '../../src/cluster/change-request.js'
-import { findRingMember } from '../../src/cluster/record/record.js'
-import type { NodeEvent } from '../../src/node/node.js'
-import type { VirtualHost } from './host.js'
-import type { PlannedRing } from './scenario.js'
-import type { World } from './world.js'
+import type { Millis } from '../../src/base/machine.ts'
+import { describeChange, type RingChange } from '../../src/cluster/change-request.ts'
+import { findRingMember } from '../../src/cluster/record/record.ts'
+import type { NodeEvent } from '../../src/node/node.ts'
+import type { VirtualHost } from './host.ts'
+import type { PlannedRing } from './scenario.ts'
+import type { World } from './world.ts'
 
 /** A request that the agents refused, and that the operator made again with this flag. */
 export interface Override {

@@ -2,18 +2,18 @@
  * A scenario as plain data: the nodes, their links and settings, and the timed faults. It can be
  * drawn from a seed, read from a file or built in code.
  */
-import type { Millis } from '../../src/base/machine.js'
-import type { SettingValues } from '../../src/base/settings.js'
-import { clusterSettings } from '../../src/cluster/cluster-settings.js'
-import { ringSettings } from '../../src/cluster/ring-settings.js'
-import { streamThroughput } from '../../src/cluster/stream-throughput.js'
-import type { BaselineSwitches } from '../../src/gossip/baseline.js'
-import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
-import type { Profile } from '../../src/gossip/settings.js'
-import type { Fault, FaultStep } from './fault.js'
-import type { PlannedGraph } from './graph.js'
-import { listLinks } from './link-table.js'
-import { FAULT_FREE_LINK, type LinkOverride } from './links.js'
+import type { Millis } from '../../src/base/machine.ts'
+import type { SettingValues } from '../../src/base/settings.ts'
+import { clusterSettings } from '../../src/cluster/cluster-settings.ts'
+import { ringSettings } from '../../src/cluster/ring-settings.ts'
+import { streamThroughput } from '../../src/cluster/stream-throughput.ts'
+import type { BaselineSwitches } from '../../src/gossip/baseline.ts'
+import type { ProtocolSettings } from '../../src/gossip/protocol-settings.ts'
+import type { Profile } from '../../src/gossip/settings.ts'
+import type { Fault, FaultStep } from './fault.ts'
+import type { PlannedGraph } from './graph.ts'
+import { listLinks } from './link-table.ts'
+import { FAULT_FREE_LINK, type LinkOverride } from './links.ts'
 
 export interface PlannedNode {
   readonly name: string

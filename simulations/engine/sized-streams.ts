@@ -5,16 +5,16 @@
  * That can be hours, in which the nodes only probe. They therefore run for the first seconds, and
  * the rest is added to the times that the run reports.
  */
-import { assertDefined, at } from '../../src/base/assert.js'
-import type { Millis } from '../../src/base/machine.js'
-import { computeMoveTransfers } from '../../src/cluster/plan/affected-ranges.js'
-import { toMoveId } from '../../src/cluster/record/batch.js'
-import type { RingRecord } from '../../src/cluster/record/record.js'
-import { streamThroughput } from '../../src/cluster/stream-throughput.js'
-import { findBusiestShare } from '../../src/ring/streaming-work.js'
-import type { VirtualHost } from './host.js'
-import type { PlannedRing } from './scenario.js'
-import type { World } from './world.js'
+import { assertDefined, at } from '../../src/base/assert.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import { computeMoveTransfers } from '../../src/cluster/plan/affected-ranges.ts'
+import { toMoveId } from '../../src/cluster/record/batch.ts'
+import type { RingRecord } from '../../src/cluster/record/record.ts'
+import { streamThroughput } from '../../src/cluster/stream-throughput.ts'
+import { findBusiestShare } from '../../src/ring/streaming-work.ts'
+import type { VirtualHost } from './host.ts'
+import type { PlannedRing } from './scenario.ts'
+import type { World } from './world.ts'
 
 /** Long enough for gossip to settle. */
 const SIMULATED_STREAMING_MS: Millis = 10_000

@@ -2,17 +2,17 @@
  * A data plane without rows, for rings that are too large to simulate with them. Each stream takes
  * a random time, and its node publishes its progress as an agent does.
  */
-import type { Millis } from '../../src/base/machine.js'
-import { STREAMING_METADATA_KEY } from '../../src/base/metadata-keys.js'
-import { Random } from '../../src/base/random.js'
+import type { Millis } from '../../src/base/machine.ts'
+import { STREAMING_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { Random } from '../../src/base/random.ts'
 import {
   encodeStreamProgress,
   STREAMING_REPORT_INTERVAL_MS,
   type StreamProgress,
-} from '../../src/cluster/changes/wire/streaming-metadata.js'
-import type { PendingStream } from '../../src/cluster/ring-event.js'
-import type { VirtualHost } from './host.js'
-import type { World } from './world.js'
+} from '../../src/cluster/changes/wire/streaming-metadata.ts'
+import type { PendingStream } from '../../src/cluster/ring-event.ts'
+import type { VirtualHost } from './host.ts'
+import type { World } from './world.ts'
 
 const BYTES_PER_MS = 10_000
 

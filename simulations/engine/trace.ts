@@ -3,7 +3,7 @@
  * 32-bit integer operations give the same result on every machine. It distinguishes runs, but is
  * not cryptographic.
  */
-import { scramble } from '../../src/base/random.js'
+import { scramble } from '../../src/base/random.ts'
 
 /** The two lanes use different multipliers, so that their collisions are independent. */
 const FNV_PRIME = 0x01000193

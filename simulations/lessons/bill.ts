@@ -2,17 +2,17 @@
  * Lesson on the cost of membership: packets and bytes per second of the busiest node, for four
  * protocols and several cluster sizes.
  */
-import { at } from '../../src/base/assert.js'
-import type { Machine, Millis } from '../../src/base/machine.js'
-import type { Kernel } from '../engine/kernel.js'
-import type { MachineEvent } from '../engine/process-driver.js'
-import { formatFixed, defineLesson, seed, formatTextTable, wrapLessonText } from './lesson.js'
-import { renderLessonPlot } from './plot.js'
-import { Digester } from './toys/digester.js'
-import { Heartbeater } from './toys/heartbeater.js'
-import { Swimmer } from './toys/swimmer.js'
-import { toyCluster } from './toys/toy.js'
-import { Voter } from './toys/voter.js'
+import { at } from '../../src/base/assert.ts'
+import type { Machine, Millis } from '../../src/base/machine.ts'
+import type { Kernel } from '../engine/kernel.ts'
+import type { MachineEvent } from '../engine/process-driver.ts'
+import { formatFixed, defineLesson, seed, formatTextTable, wrapLessonText } from './lesson.ts'
+import { renderLessonPlot } from './plot.ts'
+import { Digester } from './toys/digester.ts'
+import { Heartbeater } from './toys/heartbeater.ts'
+import { Swimmer } from './toys/swimmer.ts'
+import { toyCluster } from './toys/toy.ts'
+import { Voter } from './toys/voter.ts'
 
 const options = {
   period: {

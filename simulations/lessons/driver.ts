@@ -2,9 +2,9 @@
  * Lesson on placement driver failover: a driver fills an empty store and crashes, and its successor
  * must first learn the stores' loads.
  */
-import { at } from '../../src/base/assert.js'
-import type { Address, Millis } from '../../src/base/machine.js'
-import type { KernelEvent } from '../engine/kernel.js'
+import { at } from '../../src/base/assert.ts'
+import type { Address, Millis } from '../../src/base/machine.ts'
+import type { KernelEvent } from '../engine/kernel.ts'
 import {
   formatFixed,
   defineLesson,
@@ -13,10 +13,10 @@ import {
   formatLessonText,
   seed,
   stores,
-} from './lesson.js'
-import { renderLessonPlot } from './plot.js'
-import { DrivenStore, PlacementDriver, type PlacementEvent } from './toys/driver.js'
-import { scheduleFault, toyCluster } from './toys/toy.js'
+} from './lesson.ts'
+import { renderLessonPlot } from './plot.ts'
+import { DrivenStore, PlacementDriver, type PlacementEvent } from './toys/driver.ts'
+import { scheduleFault, toyCluster } from './toys/toy.ts'
 
 const options = {
   stores,

@@ -2,12 +2,12 @@
  * Lesson on leader election: how long a cluster is leaderless after a crash, for several amounts of
  * jitter in the election timeout.
  */
-import { at } from '../../src/base/assert.js'
-import type { Millis } from '../../src/base/machine.js'
-import { formatFixed, defineLesson, quantile, seed, formatLessonText } from './lesson.js'
-import { renderLessonPlot } from './plot.js'
-import { Voter } from './toys/voter.js'
-import { scheduleFault, toyCluster } from './toys/toy.js'
+import { at } from '../../src/base/assert.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import { formatFixed, defineLesson, quantile, seed, formatLessonText } from './lesson.ts'
+import { renderLessonPlot } from './plot.ts'
+import { Voter } from './toys/voter.ts'
+import { scheduleFault, toyCluster } from './toys/toy.ts'
 
 const options = {
   nodes: {

@@ -2,17 +2,17 @@
  * Lessons on how a rumor spreads by push, pull or both, with message loss and a limit on
  * retransmission.
  */
-import { at } from '../../src/base/assert.js'
-import { computeExpectedRounds } from '../scenarios/measures/synchronous-gossip.js'
-import { EPIDEMIC_MODES, type EpidemicMode } from '../protocols/epidemic.js'
-import { formatFixed, defineLesson, listSeeds, meanOf, seed, formatLessonText } from './lesson.js'
-import { renderLessonPlot } from './plot.js'
+import { at } from '../../src/base/assert.ts'
+import { computeExpectedRounds } from '../scenarios/measures/synchronous-gossip.ts'
+import { EPIDEMIC_MODES, type EpidemicMode } from '../protocols/epidemic.ts'
+import { formatFixed, defineLesson, listSeeds, meanOf, seed, formatLessonText } from './lesson.ts'
+import { renderLessonPlot } from './plot.ts'
 import {
   createRumorCluster,
   ROUND_MS,
   startRumor,
   type RumorOptions,
-} from './toys/rumor-cluster.js'
+} from './toys/rumor-cluster.ts'
 
 const options = {
   nodes: {

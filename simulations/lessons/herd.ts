@@ -2,8 +2,8 @@
  * Lesson on herding: many stores fill an empty one, each deciding independently from stale load
  * reports.
  */
-import { at } from '../../src/base/assert.js'
-import type { Millis } from '../../src/base/machine.js'
+import { at } from '../../src/base/assert.ts'
+import type { Millis } from '../../src/base/machine.ts'
 import {
   formatFixed,
   defineLesson,
@@ -12,10 +12,10 @@ import {
   formatLessonText,
   seed,
   stores,
-} from './lesson.js'
-import { renderLessonPlot } from './plot.js'
-import { Store, type StoreSettings } from './toys/store.js'
-import { toyCluster } from './toys/toy.js'
+} from './lesson.ts'
+import { renderLessonPlot } from './plot.ts'
+import { Store, type StoreSettings } from './toys/store.ts'
+import { toyCluster } from './toys/toy.ts'
 
 const options = {
   stores,

@@ -3,12 +3,12 @@
  * even if some nodes still use the old ring. Counts the acknowledged writes that the new owner
  * never receives.
  */
-import { at } from '../../src/base/assert.js'
-import type { Millis } from '../../src/base/machine.js'
-import { formatFixed, defineLesson, listSeeds, meanOf, seed, formatLessonText } from './lesson.js'
-import { renderLessonPlot } from './plot.js'
-import { RingMember } from './toys/ring-member.js'
-import { scheduleFault, toyCluster } from './toys/toy.js'
+import { at } from '../../src/base/assert.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import { formatFixed, defineLesson, listSeeds, meanOf, seed, formatLessonText } from './lesson.ts'
+import { renderLessonPlot } from './plot.ts'
+import { RingMember } from './toys/ring-member.ts'
+import { scheduleFault, toyCluster } from './toys/toy.ts'
 
 const options = {
   nodes: {

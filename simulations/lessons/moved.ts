@@ -1,12 +1,12 @@
 /** Lesson on key placement: how many keys move when a node joins, for four placement schemes. */
-import { at } from '../../src/base/assert.js'
-import { scramble } from '../../src/base/random.js'
-import { randomTokens } from '../../src/ring/allocate.js'
-import { Ring } from '../../src/ring/ring.js'
-import { hashKey } from '../../src/ring/token.js'
-import { encodeUtf8 } from '../../src/base/utf8.js'
-import { formatFixed, defineLesson, seed, formatLessonText } from './lesson.js'
-import { renderLessonPlot } from './plot.js'
+import { at } from '../../src/base/assert.ts'
+import { scramble } from '../../src/base/random.ts'
+import { randomTokens } from '../../src/ring/allocate.ts'
+import { Ring } from '../../src/ring/ring.ts'
+import { hashKey } from '../../src/ring/token.ts'
+import { encodeUtf8 } from '../../src/base/utf8.ts'
+import { formatFixed, defineLesson, seed, formatLessonText } from './lesson.ts'
+import { renderLessonPlot } from './plot.ts'
 
 const options = {
   nodes: {

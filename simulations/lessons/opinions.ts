@@ -2,12 +2,12 @@
  * Lesson on diverging views: what each node believes about one peer while a link is cut, and later
  * when that peer crashes.
  */
-import { at } from '../../src/base/assert.js'
-import type { Address, Millis } from '../../src/base/machine.js'
-import { formatFixed, defineLesson, seed, formatLessonText } from './lesson.js'
-import { renderTimeline, type Band } from './timeline.js'
-import { Heartbeater, type Opinion } from './toys/heartbeater.js'
-import { scheduleFault, toyCluster, type ToyCluster } from './toys/toy.js'
+import { at } from '../../src/base/assert.ts'
+import type { Address, Millis } from '../../src/base/machine.ts'
+import { formatFixed, defineLesson, seed, formatLessonText } from './lesson.ts'
+import { renderTimeline, type Band } from './timeline.ts'
+import { Heartbeater, type Opinion } from './toys/heartbeater.ts'
+import { scheduleFault, toyCluster, type ToyCluster } from './toys/toy.ts'
 
 const options = {
   nodes: {

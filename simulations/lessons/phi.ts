@@ -2,12 +2,12 @@
  * Lesson on phi over time, using the production detector: heartbeats are delayed or lost, the
  * sender pauses, and finally it crashes.
  */
-import type { Millis } from '../../src/base/machine.js'
-import { ln } from '../../src/base/math.js'
-import { Random } from '../../src/base/random.js'
-import { PhiAccrual } from '../../src/gossip/probes/phi.js'
-import { formatFixed, defineLesson, listSeeds, seed, formatLessonText } from './lesson.js'
-import { renderLessonPlot } from './plot.js'
+import type { Millis } from '../../src/base/machine.ts'
+import { ln } from '../../src/base/math.ts'
+import { Random } from '../../src/base/random.ts'
+import { PhiAccrual } from '../../src/gossip/probes/phi.ts'
+import { formatFixed, defineLesson, listSeeds, seed, formatLessonText } from './lesson.ts'
+import { renderLessonPlot } from './plot.ts'
 
 const options = {
   jitter: {

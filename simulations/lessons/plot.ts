@@ -7,7 +7,7 @@ import {
   escapeXml,
   svgText,
   svgTooltip,
-} from '../../src/features/common/core/markup/svg.js'
+} from '../../src/features/common/core/markup/svg.ts'
 
 export interface Axis {
   readonly label: string

@@ -2,13 +2,13 @@
  * Lesson on quorums: how often a read misses the preceding write, for several read and write quorum
  * sizes.
  */
-import { formatPercent } from '../../src/base/format-percent.js'
-import { at } from '../../src/base/assert.js'
-import type { Millis } from '../../src/base/machine.js'
-import { formatFixed, defineLesson, quantile, seed, formatLessonText } from './lesson.js'
-import { renderLessonPlot } from './plot.js'
-import { QuorumNode } from './toys/keeper.js'
-import { toyCluster } from './toys/toy.js'
+import { formatPercent } from '../../src/base/format-percent.ts'
+import { at } from '../../src/base/assert.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import { formatFixed, defineLesson, quantile, seed, formatLessonText } from './lesson.ts'
+import { renderLessonPlot } from './plot.ts'
+import { QuorumNode } from './toys/keeper.ts'
+import { toyCluster } from './toys/toy.ts'
 
 const options = {
   replicas: {

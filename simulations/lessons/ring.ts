@@ -1,15 +1,15 @@
 /**
  * Lesson with a picture of a small ring: which node owns a key, and which nodes are its replicas.
  */
-import { formatPercent } from '../../src/base/format-percent.js'
-import { at } from '../../src/base/assert.js'
-import { randomTokens } from '../../src/ring/allocate.js'
-import { Ring } from '../../src/ring/ring.js'
-import { svgElement, svgText, svgTooltip } from '../../src/features/common/core/markup/svg.js'
-import { MIN_TOKEN, fractionBetween, tokenOf } from '../../src/ring/token.js'
-import { formatFixed, defineLesson, formatLessonText, seed } from './lesson.js'
-import { COLOURS, renderSvgFrame } from './plot.js'
-import { replicasOf, type TokenOwner } from './toys/walk.js'
+import { formatPercent } from '../../src/base/format-percent.ts'
+import { at } from '../../src/base/assert.ts'
+import { randomTokens } from '../../src/ring/allocate.ts'
+import { Ring } from '../../src/ring/ring.ts'
+import { svgElement, svgText, svgTooltip } from '../../src/features/common/core/markup/svg.ts'
+import { MIN_TOKEN, fractionBetween, tokenOf } from '../../src/ring/token.ts'
+import { formatFixed, defineLesson, formatLessonText, seed } from './lesson.ts'
+import { COLOURS, renderSvgFrame } from './plot.ts'
+import { replicasOf, type TokenOwner } from './toys/walk.ts'
 
 const options = {
   nodes: {

@@ -2,16 +2,16 @@
  * Lesson on ring balance: how evenly tokens divide a ring when they are random, and when they are
  * allocated.
  */
-import { at } from '../../src/base/assert.js'
-import { allocateTokens, randomTokens } from '../../src/ring/allocate.js'
-import type { Member } from '../../src/ring/member.js'
-import { getImbalance } from '../../src/ring/imbalance.js'
-import { Placement } from '../../src/ring/placement.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { Ring } from '../../src/ring/ring.js'
-import type { Token } from '../../src/ring/token.js'
-import { formatFixed, defineLesson, createKeyedMeasures, seed, formatLessonText } from './lesson.js'
-import { renderLessonPlot } from './plot.js'
+import { at } from '../../src/base/assert.ts'
+import { allocateTokens, randomTokens } from '../../src/ring/allocate.ts'
+import type { Member } from '../../src/ring/member.ts'
+import { getImbalance } from '../../src/ring/imbalance.ts'
+import { Placement } from '../../src/ring/placement.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { Ring } from '../../src/ring/ring.ts'
+import type { Token } from '../../src/ring/token.ts'
+import { formatFixed, defineLesson, createKeyedMeasures, seed, formatLessonText } from './lesson.ts'
+import { renderLessonPlot } from './plot.ts'
 
 const options = {
   nodes: {

@@ -1,10 +1,10 @@
 /** Compares four failure detectors on a lossy network: plain probes, with relays, with suspicion, and with both. */
-import { at } from '../../src/base/assert.js'
-import type { Millis } from '../../src/base/machine.js'
-import { formatFixed, defineLesson, listSeeds, meanOf, seed, formatLessonText } from './lesson.js'
-import { renderLessonPlot } from './plot.js'
-import { Swimmer, type SwimSettings } from './toys/swimmer.js'
-import { scheduleFault, toyCluster } from './toys/toy.js'
+import { at } from '../../src/base/assert.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import { formatFixed, defineLesson, listSeeds, meanOf, seed, formatLessonText } from './lesson.ts'
+import { renderLessonPlot } from './plot.ts'
+import { Swimmer, type SwimSettings } from './toys/swimmer.ts'
+import { scheduleFault, toyCluster } from './toys/toy.ts'
 
 const options = {
   nodes: {

@@ -4,8 +4,8 @@ import {
   svgElement,
   svgText,
   svgTooltip,
-} from '../../src/features/common/core/markup/svg.js'
-import { renderSvgFrame } from './plot.js'
+} from '../../src/features/common/core/markup/svg.ts'
+import { renderSvgFrame } from './plot.ts'
 
 export interface Band {
   readonly from: number

@@ -1,13 +1,13 @@
 /**
  * Lesson on the failure detector timeout: the trade-off between false alarms and detection time.
  */
-import { formatPercent } from '../../src/base/format-percent.js'
-import { at } from '../../src/base/assert.js'
-import type { Millis } from '../../src/base/machine.js'
-import { formatFixed, defineLesson, createKeyedMeasures, seed, formatLessonText } from './lesson.js'
-import { renderLessonPlot } from './plot.js'
-import { Heartbeater } from './toys/heartbeater.js'
-import { scheduleFault, toyCluster } from './toys/toy.js'
+import { formatPercent } from '../../src/base/format-percent.ts'
+import { at } from '../../src/base/assert.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import { formatFixed, defineLesson, createKeyedMeasures, seed, formatLessonText } from './lesson.ts'
+import { renderLessonPlot } from './plot.ts'
+import { Heartbeater } from './toys/heartbeater.ts'
+import { scheduleFault, toyCluster } from './toys/toy.ts'
 
 const options = {
   loss: {

@@ -8,17 +8,17 @@
  * Omitted: the shadow round, tokens, and removal with its quarantine. A leave is modelled as a
  * shutdown, which takes effect immediately even when it is learned indirectly.
  */
-import { blob, list, struct, union, varint, type Infer } from '../../src/base/codec.js'
-import type { Address, Millis } from '../../src/base/machine.js'
-import { ln } from '../../src/base/math.js'
-import type { SettingDeclarations, SettingValues } from '../../src/base/settings.js'
+import { blob, list, struct, union, varint, type Infer } from '../../src/base/codec.ts'
+import type { Address, Millis } from '../../src/base/machine.ts'
+import { ln } from '../../src/base/math.ts'
+import type { SettingDeclarations, SettingValues } from '../../src/base/settings.ts'
 import type {
   SimulatedEffect,
   SimulatedMachine,
   SimulatedNode,
-} from '../../src/base/simulated-protocol.js'
-import { defineBuiltIn, MAX_LIST_ITEMS, StepEffects, shortText } from './built-in.js'
-import { HeartbeatIntervals } from './intervals.js'
+} from '../../src/base/simulated-protocol.ts'
+import { defineBuiltIn, MAX_LIST_ITEMS, StepEffects, shortText } from './built-in.ts'
+import { HeartbeatIntervals } from './intervals.ts'
 
 const durationSetting = { kind: 'number', unit: 'ms', min: 10, max: 600_000 } as const
 

@@ -1,9 +1,9 @@
 /** The reference protocols that `--compare` and `--protocols` accept by name. */
-import type { BuiltInProtocol } from './built-in.js'
-import { cassandra } from './cassandra.js'
-import { createEpidemicProtocol, EPIDEMIC_MODES } from './epidemic.js'
-import { phiAccrual } from './phi-accrual.js'
-import { rapid } from './rapid/rapid.js'
+import type { BuiltInProtocol } from './built-in.ts'
+import { cassandra } from './cassandra.ts'
+import { createEpidemicProtocol, EPIDEMIC_MODES } from './epidemic.ts'
+import { phiAccrual } from './phi-accrual.ts'
+import { rapid } from './rapid/rapid.ts'
 
 export const membershipProtocols: readonly BuiltInProtocol[] = [phiAccrual, cassandra, rapid]
 

@@ -2,7 +2,7 @@
  * The sampling window of an accrual detector. Every node has one per peer, so unlike the window of
  * murmur's detector it allocates memory only as it fills.
  */
-import type { Millis } from '../../src/base/machine.js'
+import type { Millis } from '../../src/base/machine.ts'
 
 export class HeartbeatIntervals {
   private readonly size: number

@@ -7,17 +7,17 @@
  * each heartbeat carries one more address: if a knows b and c, its heartbeats eventually introduce
  * b to c. A leaving node just goes silent, and metadata is not propagated.
  */
-import { struct, varint, type Infer } from '../../src/base/codec.js'
-import type { Address, Millis } from '../../src/base/machine.js'
-import { exp, log10 } from '../../src/base/math.js'
-import type { SettingDeclarations, SettingValues } from '../../src/base/settings.js'
+import { struct, varint, type Infer } from '../../src/base/codec.ts'
+import type { Address, Millis } from '../../src/base/machine.ts'
+import { exp, log10 } from '../../src/base/math.ts'
+import type { SettingDeclarations, SettingValues } from '../../src/base/settings.ts'
 import type {
   SimulatedEffect,
   SimulatedMachine,
   SimulatedNode,
-} from '../../src/base/simulated-protocol.js'
-import { defineBuiltIn, StepEffects, shortText } from './built-in.js'
-import { HeartbeatIntervals } from './intervals.js'
+} from '../../src/base/simulated-protocol.ts'
+import { defineBuiltIn, StepEffects, shortText } from './built-in.ts'
+import { HeartbeatIntervals } from './intervals.ts'
 
 const phiAccrualSettings = {
   threshold: {

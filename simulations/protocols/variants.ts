@@ -3,8 +3,8 @@
  * dissemination, and SWIM with parts of Lifeguard (Dadgar, Phillips and Currey, DSN 2018, section V,
  * with their parameters).
  */
-import type { BaselineSwitches } from '../../src/gossip/baseline.js'
-import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
+import type { BaselineSwitches } from '../../src/gossip/baseline.ts'
+import type { ProtocolSettings } from '../../src/gossip/protocol-settings.ts'
 
 type Variant = Partial<ProtocolSettings>
 

@@ -1,9 +1,9 @@
 /** Lists the header and inputs of a segment that this build cannot re-execute. */
-import type { RecordedSegment, SegmentEnd } from '../../src/features/recording/agent/recording.js'
-import type { StepOutcome } from '../../src/features/recording/agent/trace.js'
-import type { MessageLabels } from '../../src/gossip/wire/format-message.js'
-import type { StopCondition } from './replayer.js'
-import { formatElapsed, formatInput } from './step-lines.js'
+import type { RecordedSegment, SegmentEnd } from '../../src/features/recording/agent/recording.ts'
+import type { StepOutcome } from '../../src/features/recording/agent/trace.ts'
+import type { MessageLabels } from '../../src/gossip/wire/format-message.ts'
+import type { StopCondition } from './replayer.ts'
+import { formatElapsed, formatInput } from './step-lines.ts'
 
 /** Node names come from the restored node, so without one, messages show IDs. */
 const ID_LABELS: MessageLabels = {

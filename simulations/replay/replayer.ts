@@ -2,16 +2,16 @@
  * Replays a recorded node: the same inputs at the same times must produce the same effects. Stops
  * at the end, at a time, at an event, or at the first step that differs from the recording.
  */
-import type { Effect, Millis } from '../../src/base/machine.js'
-import type { Node, NodeEvent } from '../../src/node/node.js'
-import type { SegmentEnd, Recording } from '../../src/features/recording/agent/recording.js'
-import { formatTraceHash, TraceHash } from '../../src/features/recording/agent/segment.js'
+import type { Effect, Millis } from '../../src/base/machine.ts'
+import type { Node, NodeEvent } from '../../src/node/node.ts'
+import type { SegmentEnd, Recording } from '../../src/features/recording/agent/recording.ts'
+import { formatTraceHash, TraceHash } from '../../src/features/recording/agent/segment.ts'
 import {
   toStepFailure,
   toStepOutcome,
   TraceWriter,
-} from '../../src/features/recording/agent/trace.js'
-import type { Input, StepOutcome, Trace } from '../../src/features/recording/agent/trace.js'
+} from '../../src/features/recording/agent/trace.ts'
+import type { Input, StepOutcome, Trace } from '../../src/features/recording/agent/trace.ts'
 
 export type StopCondition =
   | { readonly kind: 'end' }

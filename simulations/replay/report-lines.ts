@@ -2,12 +2,12 @@
  * Formats a replay report as text: how far it got, why it stopped, and the node's state at that
  * point.
  */
-import { formatPhi } from '../../src/cli/layout/phi.js'
-import { formatStatus } from '../../src/cli/layout/status.js'
-import { formatPaddedTable, formatTable } from '../../src/cli/layout/table.js'
-import { formatClockTime, formatDateTime, formatElapsed } from '../../src/cli/layout/time.js'
-import type { Colours } from '../../src/cli/command-context.js'
-import type { DifferenceReport, ReplayReport } from './report.js'
+import { formatPhi } from '../../src/cli/layout/phi.ts'
+import { formatStatus } from '../../src/cli/layout/status.ts'
+import { formatPaddedTable, formatTable } from '../../src/cli/layout/table.ts'
+import { formatClockTime, formatDateTime, formatElapsed } from '../../src/cli/layout/time.ts'
+import type { Colours } from '../../src/cli/command-context.ts'
+import type { DifferenceReport, ReplayReport } from './report.ts'
 
 /** The JSON output has all entries. */
 const MAX_EVIDENCE_LINES = 20

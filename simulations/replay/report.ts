@@ -1,15 +1,15 @@
 /** The report of a replay: the JSON that `murmur replay --json` prints (docs/recording.md). */
-import { createExplanation } from '../../src/agent/api/explain.js'
-import type { Recording } from '../../src/features/recording/agent/recording.js'
-import type { ReplayResult, Replayer } from './replayer.js'
-import type { ClusterStatus } from '../../src/reports/status.js'
+import { createExplanation } from '../../src/agent/api/explain.ts'
+import type { Recording } from '../../src/features/recording/agent/recording.ts'
+import type { ReplayResult, Replayer } from './replayer.ts'
+import type { ClusterStatus } from '../../src/reports/status.ts'
 import {
   formatChecksum,
   formatEffects,
   formatInput,
   NodeLegend,
   formatRecordedOutcome,
-} from './step-lines.js'
+} from './step-lines.ts'
 
 export interface ReplayReport {
   readonly file: string

@@ -2,10 +2,10 @@
  * The second run of a scenario with `deadHost`. A closed connection reveals a crashed process, whatever
  * the failure detector's settings are. Their cost shows only if the host falls silent.
  */
-import { createGossipSettings } from '../../src/gossip/settings.js'
-import type { Scenario } from '../engine/scenario.js'
-import { UPDATE_NAMES } from './measures/declarations.js'
-import type { Summary } from './measures/summary.js'
+import { createGossipSettings } from '../../src/gossip/settings.ts'
+import type { Scenario } from '../engine/scenario.ts'
+import { UPDATE_NAMES } from './measures/declarations.ts'
+import type { Summary } from './measures/summary.ts'
 
 /** Returns the scenario with an outage in place of each crash, and with the time to detect it. */
 export function toDeadHostScenario(scenario: Scenario): Scenario {

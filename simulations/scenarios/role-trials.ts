@@ -1,10 +1,10 @@
 /** Finds out in small runs what a user's protocol does, because its module does not declare that. */
-import type { Scenario } from '../engine/scenario.js'
-import type { ProtocolRole } from '../protocols/built-in.js'
-import { ProtocolError } from '../protocols/custom/custom-node.js'
-import { createNodes, createScenario } from './built-in/cluster.js'
-import { CustomProtocolRun, type ConfiguredProtocol } from './custom-run.js'
-import { listShownRoles } from './measures/participation.js'
+import type { Scenario } from '../engine/scenario.ts'
+import type { ProtocolRole } from '../protocols/built-in.ts'
+import { ProtocolError } from '../protocols/custom/custom-node.ts'
+import { createNodes, createScenario } from './built-in/cluster.ts'
+import { CustomProtocolRun, type ConfiguredProtocol } from './custom-run.ts'
+import { listShownRoles } from './measures/participation.ts'
 
 /** One node joins two others, and has a minute to be noticed. */
 const JOIN_TRIAL = createScenario('join', {

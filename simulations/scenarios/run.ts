@@ -3,27 +3,27 @@
  * every step. The recovery phase has no faults, and by its end all live nodes must agree. The same
  * scenario and seed give the same outcome on every machine.
  */
-import type { Millis } from '../../src/base/machine.js'
-import { ringSettings } from '../../src/cluster/ring-settings.js'
-import type { Check, Violation } from '../checkers/check.js'
-import type { CheckContext } from '../checkers/check-context.js'
-import { isConverged, findLiveClusters } from '../checkers/agreement.js'
-import { Inspector } from '../checkers/inspector.js'
-import { checksBesideRing, gossipChecks } from '../checkers/properties.js'
-import { RunTally, type RunCounts } from '../checkers/tally.js'
-import { injectFault } from '../engine/fault.js'
-import { skipIdleTime } from '../engine/idle-time.js'
-import { preloadPlannedRing } from '../engine/preloaded-ring.js'
-import { ScenarioOperator } from '../engine/ring-requests.js'
+import type { Millis } from '../../src/base/machine.ts'
+import { ringSettings } from '../../src/cluster/ring-settings.ts'
+import type { Check, Violation } from '../checkers/check.ts'
+import type { CheckContext } from '../checkers/check-context.ts'
+import { isConverged, findLiveClusters } from '../checkers/agreement.ts'
+import { Inspector } from '../checkers/inspector.ts'
+import { checksBesideRing, gossipChecks } from '../checkers/properties.ts'
+import { RunTally, type RunCounts } from '../checkers/tally.ts'
+import { injectFault } from '../engine/fault.ts'
+import { skipIdleTime } from '../engine/idle-time.ts'
+import { preloadPlannedRing } from '../engine/preloaded-ring.ts'
+import { ScenarioOperator } from '../engine/ring-requests.ts'
 import {
   getClusterSize,
   getFaultPhaseEnd,
   getPlannedEnd,
   listStepTimes,
   type Scenario,
-} from '../engine/scenario.js'
-import { SizedStreams } from '../engine/sized-streams.js'
-import { World } from '../engine/world.js'
+} from '../engine/scenario.ts'
+import { SizedStreams } from '../engine/sized-streams.ts'
+import { World } from '../engine/world.ts'
 
 export interface RunOptions {
   /** Factories for additional checks or measurements. */

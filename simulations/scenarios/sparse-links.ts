@@ -2,10 +2,10 @@
  * Membership protocols on a graph. Their nodes know no neighbours and call any member, so the graph
  * takes effect through the links.
  */
-import { at } from '../../src/base/assert.js'
-import { Graph } from '../engine/graph.js'
-import { findSparsePair } from '../engine/lasting-cuts.js'
-import type { Scenario } from '../engine/scenario.js'
+import { at } from '../../src/base/assert.ts'
+import { Graph } from '../engine/graph.ts'
+import { findSparsePair } from '../engine/lasting-cuts.ts'
+import type { Scenario } from '../engine/scenario.ts'
 
 /** Returns the scenario with links that lose everything, unless they are edges of its graph. */
 export function cutLinksOffGraph(scenario: Scenario, seed: number): Scenario {

@@ -2,8 +2,8 @@
  * Lets a protocol without joins run in a scenario that has some: the nodes that would join are
  * members from the start, except for extra ones.
  */
-import type { Fault } from '../engine/fault.js'
-import type { Scenario } from '../engine/scenario.js'
+import type { Fault } from '../engine/fault.ts'
+import type { Scenario } from '../engine/scenario.ts'
 
 /** Returns the scenario itself if no node joins a formed cluster. */
 export function removeJoins(scenario: Scenario): Scenario {

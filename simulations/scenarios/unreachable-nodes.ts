@@ -1,13 +1,13 @@
 /** The nodes of a graph that an update cannot reach, whatever the protocol does along its edges. */
-import { at } from '../../src/base/assert.js'
-import { formatList } from '../../src/base/format-list.js'
-import type { Millis } from '../../src/base/machine.js'
-import { formatCount } from '../../src/base/quantity.js'
-import type { Graph } from '../engine/graph.js'
-import type { VirtualHost } from '../engine/host.js'
-import type { Network } from '../engine/network.js'
-import { listStepTimes, type Scenario } from '../engine/scenario.js'
-import type { RunRecorder, RunRecording } from './measures/recorder.js'
+import { at } from '../../src/base/assert.ts'
+import { formatList } from '../../src/base/format-list.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import { formatCount } from '../../src/base/quantity.ts'
+import type { Graph } from '../engine/graph.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import type { Network } from '../engine/network.ts'
+import { listStepTimes, type Scenario } from '../engine/scenario.ts'
+import type { RunRecorder, RunRecording } from './measures/recorder.ts'
 
 const CUT_OFF = {
   code: 'graph.cut',

@@ -2,10 +2,10 @@
  * The long spans of all three swarms: absences, partitions, pauses and quiet stretches that last
  * from a millisecond to weeks. Other faults end within minutes, so only these age a node's state.
  */
-import type { Millis } from '../../src/base/machine.js'
-import { exp, ln } from '../../src/base/math.js'
-import type { Random } from '../../src/base/random.js'
-import type { Disturbance } from '../engine/disturbance.js'
+import type { Millis } from '../../src/base/machine.ts'
+import { exp, ln } from '../../src/base/math.ts'
+import type { Random } from '../../src/base/random.ts'
+import type { Disturbance } from '../engine/disturbance.ts'
 
 export const LONG_SPAN_KINDS = ['crash', 'outage', 'partition', 'stall', 'quiet'] as const
 

@@ -2,8 +2,8 @@
  * An outage and the way back from it, as five independent choices. The gossip and ring swarms turn
  * these choices into their own steps.
  */
-import { at } from '../../src/base/assert.js'
-import { Random } from '../../src/base/random.js'
+import { at } from '../../src/base/assert.ts'
+import { Random } from '../../src/base/random.ts'
 
 const OUTAGE_CHOICES = {
   /** What fails. A network outage of everything isolates every node. */

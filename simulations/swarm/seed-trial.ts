@@ -1,8 +1,8 @@
 /** What the three swarms share: the result of one seed, and the shrinking of its failure. */
-import { Bug } from '../../src/base/assert.js'
-import type { Violation } from '../checkers/check.js'
-import type { Scenario } from '../engine/scenario.js'
-import type { Fails } from './shrink.js'
+import { Bug } from '../../src/base/assert.ts'
+import type { Violation } from '../checkers/check.ts'
+import type { Scenario } from '../engine/scenario.ts'
+import type { Fails } from './shrink.ts'
 
 export interface SeedTrial {
   readonly seed: number

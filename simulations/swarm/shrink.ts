@@ -2,9 +2,9 @@
  * Shrinks a failing scenario by removing steps, nodes, links and settings, and shortening faults,
  * as long as it still fails (delta debugging; Zeller and Hildebrandt, 2002).
  */
-import type { Millis } from '../../src/base/machine.js'
-import type { Fault, FaultStep } from '../engine/fault.js'
-import { getFaultPhaseEnd, getFaultDuration, type Scenario } from '../engine/scenario.js'
+import type { Millis } from '../../src/base/machine.ts'
+import type { Fault, FaultStep } from '../engine/fault.ts'
+import { getFaultPhaseEnd, getFaultDuration, type Scenario } from '../engine/scenario.ts'
 
 /** Whether a scenario still fails in the same way. */
 export type Fails<S = Scenario> = (scenario: S) => Promise<boolean>

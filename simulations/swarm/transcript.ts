@@ -1,13 +1,13 @@
 /** Records the messages of a run as text, one per line, in the format of the golden scripts. */
-import type { Channel, Millis } from '../../src/base/machine.js'
-import { formatTaggedObject, formatWireMessage } from '../../src/reports/message-format.js'
-import { Node } from '../../src/node/node.js'
-import type { HostId, InstanceId } from '../../src/gossip/identity.js'
-import type { MessageLabels } from '../../src/gossip/wire/format-message.js'
-import { isDataFrame, decodeDataFrame } from './ring/simulated-parts/frames.js'
-import { decodeRpcMessage } from './ring/simulated-parts/virtual-rpc.js'
-import type { VirtualHost } from '../engine/host.js'
-import type { Network } from '../engine/network.js'
+import type { Channel, Millis } from '../../src/base/machine.ts'
+import { formatTaggedObject, formatWireMessage } from '../../src/reports/message-format.ts'
+import { Node } from '../../src/node/node.ts'
+import type { HostId, InstanceId } from '../../src/gossip/identity.ts'
+import type { MessageLabels } from '../../src/gossip/wire/format-message.ts'
+import { isDataFrame, decodeDataFrame } from './ring/simulated-parts/frames.ts'
+import { decodeRpcMessage } from './ring/simulated-parts/virtual-rpc.ts'
+import type { VirtualHost } from '../engine/host.ts'
+import type { Network } from '../engine/network.ts'
 
 /** Which messages of a run to record. */
 export interface TranscriptFilter {

@@ -4,11 +4,11 @@
  * is read before deadlines fire.
  */
 // oxlint-disable murmur/scoped -- public class, and an error of the machine must be fatal
-import { forEachDeferringErrors } from '../base/for-all.js'
-import { NEVER, type Address, type Channel, type Effect } from '../base/machine.js'
-import type { StreamCloseReason, StreamHoldMode, Machine, Millis, Ticket } from '../base/machine.js'
-import { MAX_TIMER_MS } from '../base/timers.js'
-import { monotonic } from './system/clock.js'
+import { forEachDeferringErrors } from '../base/for-all.ts'
+import { NEVER, type Address, type Channel, type Effect } from '../base/machine.ts'
+import type { StreamCloseReason, StreamHoldMode, Machine, Millis, Ticket } from '../base/machine.ts'
+import { MAX_TIMER_MS } from '../base/timers.ts'
+import { monotonic } from './system/clock.ts'
 
 /**
  * A timer that fires later than this indicates a pause. Datagrams that would have moved the

@@ -1,9 +1,9 @@
 /** Imports the features that an agent's settings turn on, and holds their states. */
-import { assert, assertDefined } from '../base/assert.js'
-import { msg, setting } from '../base/message.js'
-import type { Configuration } from './configuration/configuration.js'
-import { OperatorError } from './failure.js'
-import type { Feature, FeatureEntry, FeatureSet, FeatureState } from './feature.js'
+import { assert, assertDefined } from '../base/assert.ts'
+import { msg, setting } from '../base/message.ts'
+import type { Configuration } from './configuration/configuration.ts'
+import { OperatorError } from './failure.ts'
+import type { Feature, FeatureEntry, FeatureSet, FeatureState } from './feature.ts'
 
 type SettingName = keyof Configuration
 

@@ -1,10 +1,10 @@
 /** Creates an agent's node from its configuration and its stored state, on any platform. */
-import type { NodeOptions } from '../node/node-components.js'
-import { Node } from '../node/node.js'
-import type { Millis } from '../base/machine.js'
-import type { Configuration } from './configuration/configuration.js'
-import { getNodeName } from './configuration/ring-placement.js'
-import type { LocalNode } from './feature.js'
+import type { NodeOptions } from '../node/node-components.ts'
+import { Node } from '../node/node.ts'
+import type { Millis } from '../base/machine.ts'
+import type { Configuration } from './configuration/configuration.ts'
+import { getNodeName } from './configuration/ring-placement.ts'
+import type { LocalNode } from './feature.ts'
 
 /** What a node starts from besides its configuration: its disk, its address, clocks and randomness. */
 export interface NodeStart

@@ -3,10 +3,10 @@
  * platforms, `runtime/system-platform.ts` and the simulator's `virtual-platform.ts`. Randomness enters
  * only through the options of the node.
  */
-import type { Address, Effect, Ticket } from '../base/machine.js'
-import type { NodeCommand, NodeEvent } from '../node/node.js'
-import type { WriteFailure } from './disk/disk-fault.js'
-import type { AgentClock } from './system/clock.js'
+import type { Address, Effect, Ticket } from '../base/machine.ts'
+import type { NodeCommand, NodeEvent } from '../node/node.ts'
+import type { WriteFailure } from './disk/disk-fault.ts'
+import type { AgentClock } from './system/clock.ts'
 
 /** Drives one node: passes it messages and the time, and performs its sends and writes. */
 export interface Platform {

@@ -2,9 +2,9 @@
  * Parses, formats and encodes HOST:PORT addresses. On the wire an address is one family byte, 4 or
  * 16 bytes of IP address, and a 16-bit port.
  */
-import type { Address } from './machine.js'
-import type { Reader, Writer } from './bytes.js'
-import type { Codec } from './codec.js'
+import type { Address } from './machine.ts'
+import type { Reader, Writer } from './bytes.ts'
+import type { Codec } from './codec.ts'
 
 /** Values of the family byte. */
 const IPV4 = 4

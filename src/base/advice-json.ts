@@ -2,8 +2,8 @@
  * JSON encoding of advice steps for gossip. An agent shows steps that it cannot decode as plain
  * text.
  */
-import { STEP_CONDITIONS, withoutParts, type AdvisedStep } from './advice.js'
-import { tryParseJson } from './json.js'
+import { STEP_CONDITIONS, withoutParts, type AdvisedStep } from './advice.ts'
+import { tryParseJson } from './json.ts'
 
 /** Encodes the steps for agents of any version, which reject a step with an unknown field. */
 export function encodeAdviceSteps(steps: readonly AdvisedStep[]): string {

@@ -5,7 +5,7 @@
  *
  * Steps appear in API responses and in gossip, so their kinds, fields and conditions are frozen.
  */
-import { formatList } from './format-list.js'
+import { formatList } from './format-list.ts'
 import {
   command,
   joinMessages,
@@ -16,9 +16,9 @@ import {
   toMessage,
   type MessagePart,
   type MessageText,
-} from './message.js'
-import { toSentence } from './sentence.js'
-import { shellQuote } from './shell-quote.js'
+} from './message.ts'
+import { toSentence } from './sentence.ts'
+import { shellQuote } from './shell-quote.ts'
 
 /**
  * An action for the operator. A node is identified by its name, or by its host ID if the name is

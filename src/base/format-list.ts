@@ -1,5 +1,5 @@
 /** Formats names for use in a sentence: `n2, n3 and n10`. */
-import { compareNatural } from './natural-order.js'
+import { compareNatural } from './natural-order.ts'
 
 /** Names beyond this limit are summarized as "N others". */
 const MAX_LISTED_NAMES = 6

@@ -1,4 +1,4 @@
-import type { Address, Millis } from './machine.js'
+import type { Address, Millis } from './machine.ts'
 
 /** What an RPC transport learns from its agent about the link to a peer, and tells it in return. */
 export interface LinkObserver {

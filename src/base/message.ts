@@ -6,7 +6,7 @@
  * @example
  *   msg`${setting('dataDir')} is in use. Stop the other agent with ${command('drain')}.`
  */
-import { shellQuote } from './shell-quote.js'
+import { shellQuote } from './shell-quote.ts'
 
 /** A `murmur` command line. */
 export type CommandPart = Readonly<{

@@ -1,5 +1,5 @@
 /** Parses `--replication`, for every command, the API's queries and the dashboard. */
-import { splitDatacenterFactor } from './datacenter-names.js'
+import { splitDatacenterFactor } from './datacenter-names.ts'
 
 /** The API's key for SimpleStrategy. In CQL, it can also mean a factor for each datacenter. */
 const SIMPLE_KEY = 'replication_factor'

@@ -9,8 +9,8 @@
  * read for every message, so such a step also prompts its reading. Each source is compared only with
  * itself.
  */
-import { getOrCompute } from './cache.js'
-import type { Millis } from './machine.js'
+import { getOrCompute } from './cache.ts'
+import type { Millis } from './machine.ts'
 
 /** The host's uptime, compared with its monotonic clock at the same instant. */
 export interface UptimeReading {

@@ -3,7 +3,7 @@
  * supplies real time and the simulator virtual time. Such work must use no other clock, so that a
  * seed always reproduces the same run.
  */
-import { type Millis, NEVER } from './machine.js'
+import { type Millis, NEVER } from './machine.ts'
 
 /**
  * Schedules a callback to run once after a delay, never synchronously.

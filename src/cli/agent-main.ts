@@ -3,11 +3,11 @@
  * everything an agent needs to start, because each additional file costs a millisecond or more at
  * startup.
  */
-import { addAgentCommand } from './agent-command.js'
-import { startAgent } from './agent-start.js'
-import { createBaseProgram } from './base-program.js'
-import { runToExitCode } from './command-outcome.js'
-import { createProcessContext } from './command-context.js'
+import { addAgentCommand } from './agent-command.ts'
+import { startAgent } from './agent-start.ts'
+import { createBaseProgram } from './base-program.ts'
+import { runToExitCode } from './command-outcome.ts'
+import { createProcessContext } from './command-context.ts'
 
 /**
  * How long handles left open by a storage engine, or by the `--program` of a failed agent, may keep

@@ -2,13 +2,13 @@
  * Implements `murmur agent`: validates the flags, environment and configuration file, then runs the
  * agent.
  */
-import { runAgentProcess } from '../compose/agent-process.js'
-import { loadConfiguration } from '../agent/configuration/configuration.js'
-import { readBoundedFile } from '../agent/configuration/configuration-file.js'
-import { renderErrorForOrigins } from '../agent/configuration/origins.js'
-import { redactSecrets } from '../base/secrets.js'
-import { CommandFailure, usageError } from './failure.js'
-import type { CommandContext } from './command-context.js'
+import { runAgentProcess } from '../compose/agent-process.ts'
+import { loadConfiguration } from '../agent/configuration/configuration.ts'
+import { readBoundedFile } from '../agent/configuration/configuration-file.ts'
+import { renderErrorForOrigins } from '../agent/configuration/origins.ts'
+import { redactSecrets } from '../base/secrets.ts'
+import { CommandFailure, usageError } from './failure.ts'
+import type { CommandContext } from './command-context.ts'
 
 /** The flags of `murmur agent`. */
 export interface AgentCommandLine {
@@ -39,7 +39,7 @@ export async function startAgent(
   if (loaded.kind === 'refused') throw usageError(formatSettingProblems(loaded.problems))
   const { configuration, misread, warnings } = loaded
   if (check === true) {
-    const { checkAgent } = await import('./agent-check.js')
+    const { checkAgent } = await import('./agent-check.ts')
     const { summary, lines } = await checkAgent(configuration, warnings, undefined, misread).catch(
       (error: unknown) => {
         throw renderErrorForOrigins(configuration.origins, error)

@@ -1,7 +1,7 @@
 import { Command } from 'commander'
-import { getVersion } from '../agent/system/release.js'
-import type { CommandContext } from './command-context.js'
-import { watchRepeatedOptions } from './repeated-options.js'
+import { getVersion } from '../agent/system/release.ts'
+import type { CommandContext } from './command-context.ts'
+import { watchRepeatedOptions } from './repeated-options.ts'
 
 /** The root `murmur` command, without subcommands. Subcommands inherit its settings. */
 export function createBaseProgram(

@@ -2,15 +2,15 @@
  * A command's access to its environment: outputs, environment variables, clock and signals. It is
  * passed as a value so that tests can substitute it.
  */
-import type { WallMillis } from '../base/machine.js'
+import type { WallMillis } from '../base/machine.ts'
 import { createWriteStream, fchmodSync, fstatSync } from 'node:fs'
 import type { Writable } from 'node:stream'
 import { isatty } from 'node:tty'
 import pc from 'picocolors'
-import { PRIVATE_FILE_MODE } from '../agent/disk/private-files.js'
-import { errorMessage } from '../base/error-details.js'
-import { renderMessage, type MessageStyle, type MessageText } from '../base/message.js'
-import { CommandFailure } from './failure.js'
+import { PRIVATE_FILE_MODE } from '../agent/disk/private-files.ts'
+import { errorMessage } from '../base/error-details.ts'
+import { renderMessage, type MessageStyle, type MessageText } from '../base/message.ts'
+import { CommandFailure } from './failure.ts'
 
 export interface Output {
   write(text: string): void

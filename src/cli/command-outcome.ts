@@ -1,11 +1,11 @@
 /** Converts the outcome of a command to an exit code and, on failure, a message on stderr. */
 import { CommanderError } from 'commander'
-import { command, joinMessages, msg, renderMessage } from '../base/message.js'
-import { redactSecrets } from '../base/secrets.js'
-import { OperatorError } from '../agent/failure.js'
-import { AgentUnreachable, CommandFailure, EXIT_USAGE, usageError } from './failure.js'
-import { describeFormerFlags } from './former-flags.js'
-import { printLine, type CommandContext } from './command-context.js'
+import { command, joinMessages, msg, renderMessage } from '../base/message.ts'
+import { redactSecrets } from '../base/secrets.ts'
+import { OperatorError } from '../agent/failure.ts'
+import { AgentUnreachable, CommandFailure, EXIT_USAGE, usageError } from './failure.ts'
+import { describeFormerFlags } from './former-flags.ts'
+import { printLine, type CommandContext } from './command-context.ts'
 
 /**
  * Runs a command, prints any expected failure, and returns the exit code. Unexpected errors are
@@ -42,7 +42,7 @@ function redactStrings(_: string, value: unknown): unknown {
  */
 async function addRestartAdvice(error: unknown, context: CommandContext): Promise<unknown> {
   if (!(error instanceof AgentUnreachable)) return error
-  const { findRestartCommand } = await import('./client/target.js')
+  const { findRestartCommand } = await import('./client/target.ts')
   try {
     const restart = findRestartCommand(error.url, context)
     return restart === undefined ? error : error.withRestartAdvice(restart)

@@ -2,9 +2,9 @@
  * Expected command failures. Each has a message (what failed, why, and what to do next) and an exit
  * code: 1 for a failure, 2 for a usage error.
  */
-import { isLoopback } from '../base/address.js'
-import { command, joinMessages, msg, type MessageText } from '../base/message.js'
-import { redactSecrets } from '../base/secrets.js'
+import { isLoopback } from '../base/address.ts'
+import { command, joinMessages, msg, type MessageText } from '../base/message.ts'
+import { redactSecrets } from '../base/secrets.ts'
 
 export const EXIT_FAILURE = 1
 export const EXIT_USAGE = 2

@@ -1,7 +1,7 @@
 /** The interface through which a feature adds its commands to the CLI. */
 import type { Command } from 'commander'
-import type { CommandContext } from './command-context.js'
-import type { QueryOptions } from './query-options.js'
+import type { CommandContext } from './command-context.ts'
+import type { QueryOptions } from './query-options.ts'
 
 /** The headings under which `murmur help --all` lists the commands, in order. */
 export const HELP_GROUPS = [

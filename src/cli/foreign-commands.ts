@@ -3,12 +3,12 @@
  * consul or etcdctl, or names the agent before the command as those tools do.
  */
 import { Command, type ParseOptions } from 'commander'
-import { command as commandPart, msg, remoteCommand, type MessageText } from '../base/message.js'
-import { joinAddress } from '../base/address.js'
-import { acceptsApiFlag, findCommand } from './client/command-lookup.js'
-import { usageError } from './failure.js'
-import { FOREIGN_COMMANDS, type Equivalent } from './foreign-equivalents.js'
-import { checkMissingGroup, hasSubcommand } from './missing-group.js'
+import { command as commandPart, msg, remoteCommand, type MessageText } from '../base/message.ts'
+import { joinAddress } from '../base/address.ts'
+import { acceptsApiFlag, findCommand } from './client/command-lookup.ts'
+import { usageError } from './failure.ts'
+import { FOREIGN_COMMANDS, type Equivalent } from './foreign-equivalents.ts'
+import { checkMissingGroup, hasSubcommand } from './missing-group.ts'
 
 /**
  * Registers the foreign names as hidden commands, so that neither help nor completion lists them.

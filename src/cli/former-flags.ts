@@ -1,7 +1,7 @@
 /** The former names of flags, for errors and for the flags that a local cluster has stored. */
-import { describeRenaming, spellFormerSettings } from '../base/former-settings.js'
-import { flagName } from '../base/settings.js'
-import { usageError } from './failure.js'
+import { describeRenaming, spellFormerSettings } from '../base/former-settings.ts'
+import { flagName } from '../base/settings.ts'
+import { usageError } from './failure.ts'
 
 const FORMER_FLAGS = spellFormerSettings(flagName)
   .set('--bar', '--max-imbalance')

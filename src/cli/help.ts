@@ -2,11 +2,11 @@
  * The two help pages of the root command: a short one for new users, and `murmur help --all`.
  */
 import type { Command } from 'commander'
-import { command, msg } from '../base/message.js'
-import type { CommandContext } from './command-context.js'
-import { usageError } from './failure.js'
-import { formatTable } from './layout/table.js'
-import { checkMissingGroup } from './missing-group.js'
+import { command, msg } from '../base/message.ts'
+import type { CommandContext } from './command-context.ts'
+import { usageError } from './failure.ts'
+import { formatTable } from './layout/table.ts'
+import { checkMissingGroup } from './missing-group.ts'
 
 /** The commands of the short help, by heading. A command whose feature is absent is left out. */
 const MAIN_COMMANDS: Readonly<Record<string, readonly string[]>> = {

@@ -1,7 +1,7 @@
 /** Selects the invocations that end their standard error with an error object if they fail. */
 import type { Command } from 'commander'
-import { findCommand } from './client/command-lookup.js'
-import { argsBeforeSeparator } from './client/command-style.js'
+import { findCommand } from './client/command-lookup.ts'
+import { argsBeforeSeparator } from './client/command-style.ts'
 
 const commandsWithJsonErrors = new WeakSet<Command>()
 

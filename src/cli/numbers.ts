@@ -1,6 +1,6 @@
 /** Parsers for numeric flags. */
 import { InvalidArgumentError } from 'commander'
-import { parseQuantity } from '../base/quantity.js'
+import { parseQuantity } from '../base/quantity.ts'
 
 function createRangeParser(
   expected: string,

@@ -3,21 +3,21 @@
  * no command pays for loading the others.
  */
 import type { Command } from 'commander'
-import { getLocalBuild } from '../agent/system/release.js'
-import { featureCommands } from '../features/commands.js'
-import { addAgentCommand } from './agent-command.js'
-import { createBaseProgram } from './base-program.js'
-import { addChangeCommands, addReportCommands } from './changes/change-commands.js'
-import { COMPLETION_EXAMPLES } from './completion-examples.js'
-import { HELP_GROUPS, type CommandGroups } from './feature-commands.js'
-import { addForeignCommands, MurmurProgram } from './foreign-commands.js'
-import { addHelp } from './help.js'
-import { addQueryCommands } from './queries/query-commands.js'
-import { listRepeatedOptions } from './repeated-options.js'
-import { addSimulateCommand } from './simulate-command.js'
-import type { CommandContext } from './command-context.js'
-import { getCommandPath, rejectMisplacedToken } from './token-guard.js'
-import { addTokenCommand } from './token-command.js'
+import { getLocalBuild } from '../agent/system/release.ts'
+import { featureCommands } from '../features/commands.ts'
+import { addAgentCommand } from './agent-command.ts'
+import { createBaseProgram } from './base-program.ts'
+import { addChangeCommands, addReportCommands } from './changes/change-commands.ts'
+import { COMPLETION_EXAMPLES } from './completion-examples.ts'
+import { HELP_GROUPS, type CommandGroups } from './feature-commands.ts'
+import { addForeignCommands, MurmurProgram } from './foreign-commands.ts'
+import { addHelp } from './help.ts'
+import { addQueryCommands } from './queries/query-commands.ts'
+import { listRepeatedOptions } from './repeated-options.ts'
+import { addSimulateCommand } from './simulate-command.ts'
+import type { CommandContext } from './command-context.ts'
+import { getCommandPath, rejectMisplacedToken } from './token-guard.ts'
+import { addTokenCommand } from './token-command.ts'
 
 const EXPLAIN_SUBJECTS = featureCommands.flatMap(({ explainSubject }) => explainSubject ?? [])
 
@@ -79,7 +79,7 @@ function addOtherCommands(program: Command, context: CommandContext): void {
     .option('--markdown', 'print Markdown, as in docs/settings.md')
     .option('--json', 'print JSON')
     .action(async (options: { markdown?: true; json?: true }) => {
-      const { renderSettings } = await import('./settings-reference.js')
+      const { renderSettings } = await import('./settings-reference.ts')
       context.out.write(renderSettings(options))
     })
   // A stub for the help text. If completion is requested, `completion.ts` replaces it with the

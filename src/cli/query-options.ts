@@ -1,6 +1,6 @@
 /** Shared options of the commands that query an agent. */
 import { Option, type Command } from 'commander'
-import { usageError } from './failure.js'
+import { usageError } from './failure.ts'
 
 export interface QueryOptions {
   /** The agent to contact: HOST:PORT, a URL, or the name of an agent in the local cluster. */

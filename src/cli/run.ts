@@ -1,11 +1,11 @@
 /** Runs one invocation of the CLI, from arguments to exit code. */
-import { runToExitCode } from './command-outcome.js'
-import { withCommandStyle } from './client/command-style.js'
-import { MurmurProgram } from './foreign-commands.js'
-import { wantsJsonError } from './json-errors.js'
-import { hasSubcommand } from './missing-group.js'
-import { buildProgram } from './program.js'
-import { createProcessContext } from './command-context.js'
+import { runToExitCode } from './command-outcome.ts'
+import { withCommandStyle } from './client/command-style.ts'
+import { MurmurProgram } from './foreign-commands.ts'
+import { wantsJsonError } from './json-errors.ts'
+import { hasSubcommand } from './missing-group.ts'
+import { buildProgram } from './program.ts'
+import { createProcessContext } from './command-context.ts'
 
 /**
  * @param args the command-line arguments after the executable name
@@ -24,11 +24,11 @@ export function runCli(
     const [word] = args[0] === 'help' ? args.slice(1) : args
     const isUnknown = word !== undefined && !word.startsWith('-') && !hasSubcommand(program, word)
     if (completing || isUnknown || args.slice(0, 2).includes('simulate')) {
-      const { addSimulations } = await import('../../simulations/command/commands.js')
+      const { addSimulations } = await import('../../simulations/command/commands.ts')
       addSimulations(program, context)
     }
     if (completing) {
-      const { addCompletion } = await import('./completion.js')
+      const { addCompletion } = await import('./completion.ts')
       await addCompletion(program, context, args.slice(args.indexOf('--') + 1))
     }
     await program.parseAsync(args, { from: 'user' })

@@ -4,9 +4,9 @@
  */
 import { randomUUID } from 'node:crypto'
 import { lstat, open, readFile, rm, writeFile } from 'node:fs/promises'
-import { replaceFile } from '../agent/disk/atomic-file.js'
-import { errorCodes, errorMessage } from '../base/error-details.js'
-import { readFilePrefix, encodeAppendedLine, decodeTextFile } from '../client/text-encoding.js'
+import { replaceFile } from '../agent/disk/atomic-file.ts'
+import { errorCodes, errorMessage } from '../base/error-details.ts'
+import { readFilePrefix, encodeAppendedLine, decodeTextFile } from '../client/text-encoding.ts'
 
 /**
  * Reads a text file.

@@ -3,11 +3,11 @@
  * Murmur3Partitioner does. It contacts no agent.
  */
 import type { Command } from 'commander'
-import { encodeUtf8 } from '../base/utf8.js'
-import { formatToken, hashKey, tokenOf } from '../ring/token.js'
-import { usageError } from './failure.js'
-import { formatTable } from './layout/table.js'
-import type { CommandContext } from './command-context.js'
+import { encodeUtf8 } from '../base/utf8.ts'
+import { formatToken, hashKey, tokenOf } from '../ring/token.ts'
+import { usageError } from './failure.ts'
+import { formatTable } from './layout/table.ts'
+import type { CommandContext } from './command-context.ts'
 
 const NOTES = `
 Keys are UTF-8 text, hashed as by Cassandra's Murmur3Partitioner. With --hex, each key is a byte

@@ -3,9 +3,9 @@
  * otherwise end up in a request, a DNS lookup, a file name or the output.
  */
 import type { Command } from 'commander'
-import { msg, remoteCommand } from '../base/message.js'
-import { containsToken } from '../base/secrets.js'
-import { usageError } from './failure.js'
+import { msg, remoteCommand } from '../base/message.ts'
+import { containsToken } from '../base/secrets.ts'
+import { usageError } from './failure.ts'
 
 /**
  * Arguments that may hold anything: a row, or the command line of another program. The options of

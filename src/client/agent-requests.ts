@@ -3,22 +3,22 @@
  * schema.
  */
 import * as v from 'valibot'
-import { assertDefined } from '../base/assert.js'
-import { MAX_TIMER_MS } from '../base/timers.js'
-import { isAgentLocalError, type AgentPool } from './agent-pool.js'
-import { ClientError } from './client-error.js'
-import { validatePathParams } from './request-validation.js'
-import type { WireType } from './response-types.js'
-import { readJsonBody, readTextBody } from './request.js'
-import type { TransportResponse } from './response-stream.js'
+import { assertDefined } from '../base/assert.ts'
+import { MAX_TIMER_MS } from '../base/timers.ts'
+import { isAgentLocalError, type AgentPool } from './agent-pool.ts'
+import { ClientError } from './client-error.ts'
+import { validatePathParams } from './request-validation.ts'
+import type { WireType } from './response-types.ts'
+import { readJsonBody, readTextBody } from './request.ts'
+import type { TransportResponse } from './response-stream.ts'
 import {
   buildHttpRequest,
   getResponseSchema,
   type RouteResponse,
   type RouteInput,
-} from './route-types.js'
-import type { Schema } from './route-declaration.js'
-import type { Route } from './routes.js'
+} from './route-types.ts'
+import type { Schema } from './route-declaration.ts'
+import type { Route } from './routes.ts'
 
 /**
  * The time within which a response must begin, in addition to the request's own timeout for

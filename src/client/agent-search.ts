@@ -9,8 +9,8 @@
  * a larger wave of the next agents joins in. No agent is passed over before that,
  * because the order prefers the client's datacenter.
  */
-import { ClientError } from './client-error.js'
-import { abortableSleep } from './when-aborted.js'
+import { ClientError } from './client-error.ts'
+import { abortableSleep } from './when-aborted.ts'
 
 const WAVE_MS = 2000
 /** The last wave has all remaining agents. */

@@ -14,7 +14,7 @@ import {
   steps,
   store,
   ownershipBasis,
-} from './common-schemas.js'
+} from './common-schemas.ts'
 import {
   ADVICE,
   advice,
@@ -33,8 +33,8 @@ import {
   ringEpoch,
   tokenCount,
   tokenRange,
-} from './common-fields.js'
-import { described } from './described.js'
+} from './common-fields.ts'
+import { described } from './described.ts'
 
 const share = v.nullable(v.number())
 

@@ -1,7 +1,7 @@
 /** Fields that have the same meaning in many requests and responses. */
 import * as v from 'valibot'
-import { count } from './common-schemas.js'
-import { described } from './described.js'
+import { count } from './common-schemas.ts'
+import { described } from './described.ts'
 
 export const hostId = described(v.string(), "The node's host ID.")
 export const nodeName = described(v.string(), "The node's name.")

@@ -4,9 +4,9 @@
  * The keys are JSON fields of the API, so they are frozen.
  */
 import * as v from 'valibot'
-import { liveness, timestamp } from './common-schemas.js'
-import { hostId, nodeName } from './common-fields.js'
-import { described } from './described.js'
+import { liveness, timestamp } from './common-schemas.ts'
+import { hostId, nodeName } from './common-fields.ts'
+import { described } from './described.ts'
 
 const term = v.looseObject({
   primary: described(v.string(), "Patroni's name of the primary."),

@@ -1,8 +1,8 @@
 /** Derives the API URLs of other agents from one agent's gossip table. */
-import { API_METADATA_KEY, SCHEME_METADATA_KEY } from '../base/metadata-keys.js'
-import { isLoopback, isSameHost, splitAddress } from '../base/address.js'
-import { parseAgentUrl, parseSocketPath } from './address.js'
-import type { GossipMember, GossipTable } from './response-schemas.js'
+import { API_METADATA_KEY, SCHEME_METADATA_KEY } from '../base/metadata-keys.ts'
+import { isLoopback, isSameHost, splitAddress } from '../base/address.ts'
+import { parseAgentUrl, parseSocketPath } from './address.ts'
+import type { GossipMember, GossipTable } from './response-schemas.ts'
 
 /**
  * The URL at which an agent is reachable from this host, or in `unreachableReason` the reason why

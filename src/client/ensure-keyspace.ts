@@ -1,8 +1,8 @@
 /** Creates a keyspace when an application starts, which all its instances may do at once. */
-import type { AgentRequests } from './agent-requests.js'
-import { ClientError } from './client-error.js'
-import type { ChangeBody } from './request-schemas.js'
-import { abortableSleep } from './when-aborted.js'
+import type { AgentRequests } from './agent-requests.ts'
+import { ClientError } from './client-error.ts'
+import type { ChangeBody } from './request-schemas.ts'
+import { abortableSleep } from './when-aborted.ts'
 
 type CreateRequest = Extract<ChangeBody, { readonly kind: 'create' }>
 

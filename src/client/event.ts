@@ -1,7 +1,7 @@
 /** The schema of an agent's event. Further fields depend on the kind of event. */
 import * as v from 'valibot'
-import { timestamp } from './common-schemas.js'
-import { described } from './described.js'
+import { timestamp } from './common-schemas.ts'
+import { described } from './described.ts'
 
 export const event = v.objectWithRest(
   {

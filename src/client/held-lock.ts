@@ -3,21 +3,21 @@
  * open.
  */
 import * as v from 'valibot'
-import { tryParseJson } from '../base/json.js'
-import { isAgentLocalError, type AgentPool } from './agent-pool.js'
-import { ClientError, toClientError } from './client-error.js'
-import { validatePathParams } from './request-validation.js'
+import { tryParseJson } from '../base/json.ts'
+import { isAgentLocalError, type AgentPool } from './agent-pool.ts'
+import { ClientError, toClientError } from './client-error.ts'
+import { validatePathParams } from './request-validation.ts'
 import {
   CONNECTED_TO_HEADER,
   HEARTBEAT_TIMEOUT_MS,
   LockDeadline,
   formatConnectedTo,
   readHostClock,
-} from './lock-deadline.js'
-import { lockSchemas, type LockWaitReason } from './lock-schemas.js'
-import { streamLines, type TransportResponse } from './response-stream.js'
-import { buildHttpRequest } from './route-types.js'
-import { abortableSleep, onAbort } from './when-aborted.js'
+} from './lock-deadline.ts'
+import { lockSchemas, type LockWaitReason } from './lock-schemas.ts'
+import { streamLines, type TransportResponse } from './response-stream.ts'
+import { buildHttpRequest } from './route-types.ts'
+import { abortableSleep, onAbort } from './when-aborted.ts'
 
 /**
  * The time within which the response must begin. An attempt with `wait: 0` gets its response only

@@ -8,8 +8,8 @@
  * is never direct: a firewall can hide the end of a stream even on loopback.
  */
 import { resolve } from 'node:path'
-import type { Millis } from '../base/machine.js'
-import { parseSocketPath } from './address.js'
+import type { Millis } from '../base/machine.ts'
+import { parseSocketPath } from './address.ts'
 
 /** How long a client may rely on a heartbeat. The agent sends one every 300 ms. */
 export const HEARTBEAT_TIMEOUT_MS: Millis = 1000

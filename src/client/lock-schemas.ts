@@ -4,10 +4,10 @@
  * The keys are JSON fields of the API, so they are frozen.
  */
 import * as v from 'valibot'
-import { responseSchemas } from './response-schemas.js'
-import { count } from './common-schemas.js'
-import { hostId, nodeName } from './common-fields.js'
-import { described } from './described.js'
+import { responseSchemas } from './response-schemas.ts'
+import { count } from './common-schemas.ts'
+import { hostId, nodeName } from './common-fields.ts'
+import { described } from './described.ts'
 
 const lockName = described(v.string(), 'The name of the lock.')
 const fencingToken = described(count, 'The fencing token.')

@@ -1,5 +1,5 @@
 /** Turns the advice in a response of the API back into messages. */
-import { joinMessages, StructuredMessage, toMessage, type MessagePart } from '../base/message.js'
+import { joinMessages, StructuredMessage, toMessage, type MessagePart } from '../base/message.ts'
 
 /** The advice in a response of the API. */
 export interface ReceivedAdvice {

@@ -4,10 +4,10 @@
  * The keys are JSON fields of the API, so they are frozen.
  */
 import * as v from 'valibot'
-import { dictionary } from './common-schemas.js'
-import { MAX_NODE_WEIGHT, MIN_NODE_WEIGHT } from '../base/node-weight.js'
-import { keyspaceName, rowKey } from './common-fields.js'
-import { described } from './described.js'
+import { dictionary } from './common-schemas.ts'
+import { MAX_NODE_WEIGHT, MIN_NODE_WEIGHT } from '../base/node-weight.ts'
+import { keyspaceName, rowKey } from './common-fields.ts'
+import { described } from './described.ts'
 
 const replicationFactors = described(
   dictionary(v.string(), v.union([v.number(), v.string()])),

@@ -17,7 +17,7 @@ import {
   store,
   timestamp,
   ownershipBasis,
-} from './common-schemas.js'
+} from './common-schemas.ts'
 import {
   ADVICE,
   clusterId,
@@ -34,8 +34,8 @@ import {
   ringEpoch,
   tokenCount,
   tokenRange,
-} from './common-fields.js'
-import { described } from './described.js'
+} from './common-fields.ts'
+import { described } from './described.ts'
 
 const state = described(
   v.picklist(['normal', 'joining', 'leaving', 'moving', 'left']),

@@ -3,9 +3,9 @@
  * requests.
  */
 import * as v from 'valibot'
-import type { DeepReadonly, WireType } from './response-types.js'
-import type { RouteDeclaration, MediaBody, Schema } from './route-declaration.js'
-import { routes, type Route, type Routes } from './routes.js'
+import type { DeepReadonly, WireType } from './response-types.ts'
+import type { RouteDeclaration, MediaBody, Schema } from './route-declaration.ts'
+import { routes, type Route, type Routes } from './routes.ts'
 
 /** The parameter names in a path, such as `key` for `/v1/facts/:key`. */
 export type PathParams<P> = P extends `${string}:${infer N}/${infer More}`

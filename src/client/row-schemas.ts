@@ -4,10 +4,10 @@
  * The keys are JSON fields of the API, so they are frozen.
  */
 import * as v from 'valibot'
-import { responseSchemas } from './response-schemas.js'
-import { hostId, keyspaceName, nodeName, rowKey } from './common-fields.js'
-import { dictionary } from './common-schemas.js'
-import { described } from './described.js'
+import { responseSchemas } from './response-schemas.ts'
+import { hostId, keyspaceName, nodeName, rowKey } from './common-fields.ts'
+import { dictionary } from './common-schemas.ts'
+import { described } from './described.ts'
 
 const rowFields = {
   keyspace: keyspaceName,

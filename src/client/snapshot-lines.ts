@@ -4,9 +4,9 @@
  * The keys are stored in snapshot files, so they are frozen.
  */
 import * as v from 'valibot'
-import { dictionary } from './common-schemas.js'
-import { clusterName, keyspaceName, memberCount } from './common-fields.js'
-import { described } from './described.js'
+import { dictionary } from './common-schemas.ts'
+import { clusterName, keyspaceName, memberCount } from './common-fields.ts'
+import { described } from './described.ts'
 
 const header = v.looseObject({
   snapshot: described(v.literal(1), 'The version of the format. This is the first line.'),

@@ -3,7 +3,7 @@
  * signal, and an application may pass its shutdown signal to hundreds of calls, so all calls share
  * one listener.
  */
-import { MAX_TIMER_MS } from '../base/timers.js'
+import { MAX_TIMER_MS } from '../base/timers.ts'
 
 /** The subscribers of one signal. Bounded by the calls in flight. */
 interface Listeners {

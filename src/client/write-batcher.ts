@@ -4,13 +4,13 @@
  * the error that it would have got alone.
  */
 import { setImmediate as nextTick, setTimeout as sleep } from 'node:timers/promises'
-import { isAgentLocalError } from './agent-pool.js'
-import type { AgentRequests } from './agent-requests.js'
-import { ClientError, toClientError } from './client-error.js'
-import { DEFAULT_ROW_TIMEOUT_MS } from '../base/row-timeout.js'
-import { validatePathParams } from './request-validation.js'
-import type { RouteInput, RouteResponse } from './route-types.js'
-import { onAbort } from './when-aborted.js'
+import { isAgentLocalError } from './agent-pool.ts'
+import type { AgentRequests } from './agent-requests.ts'
+import { ClientError, toClientError } from './client-error.ts'
+import { DEFAULT_ROW_TIMEOUT_MS } from '../base/row-timeout.ts'
+import { validatePathParams } from './request-validation.ts'
+import type { RouteInput, RouteResponse } from './route-types.ts'
+import { onAbort } from './when-aborted.ts'
 
 const PUT_ROUTE = 'PUT /v1/kv/:keyspace/:key'
 const DELETE_ROUTE = 'DELETE /v1/kv/:keyspace/:key'

@@ -2,7 +2,7 @@
  * Decides whether an agent without a ring may bootstrap one. Two rings never merge, and both grant
  * the same locks. All other code only observes the facts below, or words the verdict's reason.
  */
-import type { AdvisedStep } from '../base/advice.js'
+import type { AdvisedStep } from '../base/advice.ts'
 
 /** Who asks: `expect` 1, a higher `expect`, `new`, `cluster bootstrap`, or that with `--if-needed`. */
 export const INTENTS = ['alone', 'together', 'new', 'operator', 'if-needed'] as const

@@ -6,8 +6,8 @@
  * A record's `horizon` is the epoch before which it no longer remembers decisions. It rejects
  * requests that are older, so that none is applied twice.
  */
-import { memoize } from '../base/cache.js'
-import { address } from '../base/address.js'
+import { memoize } from '../base/cache.ts'
+import { address } from '../base/address.ts'
 import {
   checked,
   flag,
@@ -19,11 +19,11 @@ import {
   union,
   type Codec,
   type Infer,
-} from '../base/codec.js'
-import { encodeUtf8 } from '../base/utf8.js'
-import type { HostId, Identity } from '../gossip/identity.js'
-import { WIRE_NUMBER_LIMIT } from '../gossip/wire/member-update.js'
-import { digestHex } from './record/digest.js'
+} from '../base/codec.ts'
+import { encodeUtf8 } from '../base/utf8.ts'
+import type { HostId, Identity } from '../gossip/identity.ts'
+import { WIRE_NUMBER_LIMIT } from '../gossip/wire/member-update.ts'
+import { digestHex } from './record/digest.ts'
 import {
   isStrictlyAscending,
   encodeOrThrow,
@@ -34,8 +34,8 @@ import {
   SETTING_NAME_BYTES,
   SETTING_VALUE_BYTES,
   tryEncode,
-} from './record/fields.js'
-import { DatacenterNames, getNodeName, type RingRecord } from './record/record.js'
+} from './record/fields.ts'
+import { DatacenterNames, getNodeName, type RingRecord } from './record/record.ts'
 
 /** Limit on the nodes in one removal, so that the request fits into a 32 KiB metadata entry. */
 export const MAX_HOSTS_PER_REQUEST = 1024

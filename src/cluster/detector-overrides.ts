@@ -2,10 +2,10 @@
  * The settings of the failure detector that the ring record can hold. They have no cluster-wide
  * default: a stored value overrides each node's own, which applies again once it is unset.
  */
-import { memoize } from '../base/cache.js'
-import { resolveSettings } from '../base/settings.js'
-import { detectorSettings, type DetectorSettings } from '../gossip/detector/detector-settings.js'
-import type { ConfigEntry } from './record/record.js'
+import { memoize } from '../base/cache.ts'
+import { resolveSettings } from '../base/settings.ts'
+import { detectorSettings, type DetectorSettings } from '../gossip/detector/detector-settings.ts'
+import type { ConfigEntry } from './record/record.ts'
 
 export function isDetectorSetting(name: string): name is keyof DetectorSettings {
   return Object.hasOwn(detectorSettings, name)

@@ -2,13 +2,13 @@
  * A node's tokens before a ring exists to allocate them. They are pseudo-random, seeded by the host
  * ID, and therefore the same after every restart.
  */
-import { token } from './record/fields.js'
-import { Reader, Writer } from '../base/bytes.js'
-import { Random, scramble } from '../base/random.js'
-import { hostIdWords, type HostId } from '../gossip/identity.js'
-import type { MemberRole } from '../gossip/role.js'
-import type { Token } from '../ring/token.js'
-import { encodeRole, type TokenFields } from '../gossip/wire/role-encoding.js'
+import { token } from './record/fields.ts'
+import { Reader, Writer } from '../base/bytes.ts'
+import { Random, scramble } from '../base/random.ts'
+import { hostIdWords, type HostId } from '../gossip/identity.ts'
+import type { MemberRole } from '../gossip/role.ts'
+import type { Token } from '../ring/token.ts'
+import { encodeRole, type TokenFields } from '../gossip/wire/role-encoding.ts'
 
 export function generateInitialTokens(hostId: HostId, count: number): Uint8Array {
   const seed = hostIdWords(hostId).reduce(scramble)

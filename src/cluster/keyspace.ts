@@ -2,10 +2,10 @@
  * Resolves a keyspace's replication. The ring record is authoritative. Before a record exists, the
  * caller may specify a replication; the default is three replicas in every datacenter.
  */
-import { findClosestName } from '../base/closest-name.js'
-import { findIntendedName } from '../base/datacenter-names.js'
-import { formatReplicationError, parseReplicationOption } from '../base/replication-option.js'
-import { getPlacement, getAdHocPlacement, type Placement } from '../ring/placement.js'
+import { findClosestName } from '../base/closest-name.ts'
+import { findIntendedName } from '../base/datacenter-names.ts'
+import { formatReplicationError, parseReplicationOption } from '../base/replication-option.ts'
+import { getPlacement, getAdHocPlacement, type Placement } from '../ring/placement.ts'
 import {
   describeReplication,
   listReplicationFactors,
@@ -13,10 +13,10 @@ import {
   parseFactor,
   type ReplicationFactor,
   type Replication,
-} from '../ring/replication.js'
-import type { Ring } from '../ring/ring.js'
-import type { EncodedRecord } from './record/record-codec.js'
-import { getKeyspaceLabel, type RingRecord } from './record/record.js'
+} from '../ring/replication.ts'
+import type { Ring } from '../ring/ring.ts'
+import type { EncodedRecord } from './record/record-codec.ts'
+import { getKeyspaceLabel, type RingRecord } from './record/record.ts'
 
 /** A keyspace's name and replication. */
 export interface Keyspace {

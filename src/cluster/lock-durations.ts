@@ -1,5 +1,5 @@
 /** The durations of a lock that the ring waits out before it gives up on an ephemeral member. */
-import type { Millis } from '../base/machine.js'
+import type { Millis } from '../base/machine.ts'
 
 /**
  * How long the locks of a dead agent stay held. This is the longest TTL that an agent uses unless

@@ -7,18 +7,18 @@
  * An advice step's `do` is its action ('mend' is a manual fix), and `when` is the condition under
  * which it applies. See `AdvisedStep`.
  */
-import { DEFAULT_TOKENS } from '../ring/weight.js'
-import { manualStep, waitStep, type AdvisedStep } from '../base/advice.js'
-import { command, msg } from '../base/message.js'
-import { compareNatural } from '../base/natural-order.js'
-import { DEFAULT_LOCATION, type HostId } from '../gossip/identity.js'
-import { getLeavingHosts, listMoveParts } from './record/batch.js'
+import { DEFAULT_TOKENS } from '../ring/weight.ts'
+import { manualStep, waitStep, type AdvisedStep } from '../base/advice.ts'
+import { command, msg } from '../base/message.ts'
+import { compareNatural } from '../base/natural-order.ts'
+import { DEFAULT_LOCATION, type HostId } from '../gossip/identity.ts'
+import { getLeavingHosts, listMoveParts } from './record/batch.ts'
 import {
   type BannedNode,
   type RecordMember,
   type RingRecord,
   weightToTokenCount,
-} from './record/record.js'
+} from './record/record.ts'
 
 /**
  * What is unavailable while the members are down: nothing, a majority of some range's replicas, a

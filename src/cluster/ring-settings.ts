@@ -1,8 +1,8 @@
 /**
  * The tunable parameters of the ring protocol, with their help texts. Times are in milliseconds.
  */
-import { command } from '../base/message.js'
-import type { SettingDeclarations, SettingValues } from '../base/settings.js'
+import { command } from '../base/message.ts'
+import type { SettingDeclarations, SettingValues } from '../base/settings.ts'
 
 export const ringSettings = {
   stableRounds: {

@@ -1,12 +1,12 @@
 /** Runs a user's module inside `murmur agent` (the setting `program`). */
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { msg, setting } from '../base/message.js'
-import { errorMessage } from '../base/error-details.js'
-import { AdvisedError } from '../agent/advised-error.js'
-import { OperatorError } from '../agent/failure.js'
-import { importModule } from '../agent/system/import-module.js'
-import type { Agent } from './agent.js'
+import { msg, setting } from '../base/message.ts'
+import { errorMessage } from '../base/error-details.ts'
+import { AdvisedError } from '../agent/advised-error.ts'
+import { OperatorError } from '../agent/failure.ts'
+import { importModule } from '../agent/system/import-module.ts'
+import type { Agent } from './agent.ts'
 
 /** The default export of the application module. */
 export type Application = (agent: Agent) => unknown

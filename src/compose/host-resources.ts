@@ -4,15 +4,15 @@
  */
 import { accessSync, constants, existsSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import type { Configuration } from '../agent/configuration/configuration.js'
-import { parseApiAddress, parseEngineSocketPath } from '../agent/configuration/settings.js'
-import { OperatorError } from '../agent/failure.js'
-import { isLocalAddress } from '../agent/net/advertised-address.js'
-import { createAbsentAddressError, resolveHost } from '../agent/net/sockets.js'
-import { joinAddress } from '../base/address.js'
-import { errorMessage } from '../base/error-details.js'
-import type { Address } from '../base/machine.js'
-import { msg, setting } from '../base/message.js'
+import type { Configuration } from '../agent/configuration/configuration.ts'
+import { parseApiAddress, parseEngineSocketPath } from '../agent/configuration/settings.ts'
+import { OperatorError } from '../agent/failure.ts'
+import { isLocalAddress } from '../agent/net/advertised-address.ts'
+import { createAbsentAddressError, resolveHost } from '../agent/net/sockets.ts'
+import { joinAddress } from '../base/address.ts'
+import { errorMessage } from '../base/error-details.ts'
+import type { Address } from '../base/machine.ts'
+import { msg, setting } from '../base/message.ts'
 
 /** Systemd creates these only when it starts `deploy/murmur.service`. */
 const SERVICE_DIRECTORIES = ['/var/lib/murmur', '/var/log/murmur', '/run/murmur']

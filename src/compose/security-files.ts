@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs'
-import type { Configuration } from '../agent/configuration/configuration.js'
-import { openKeyring, openKeyringAsRepaired } from '../agent/disk/keyring-file.js'
-import { hasBootstrapOptions } from '../agent/joining/bootstrap-options.js'
-import { FEATURES } from '../features/list.js'
+import type { Configuration } from '../agent/configuration/configuration.ts'
+import { openKeyring, openKeyringAsRepaired } from '../agent/disk/keyring-file.ts'
+import { hasBootstrapOptions } from '../agent/joining/bootstrap-options.ts'
+import { FEATURES } from '../features/list.ts'
 
 /**
  * Reads the keyring and the tokens file as the agent would. With `new` or `join`, the agent creates

@@ -4,25 +4,25 @@
  */
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Configuration } from '../agent/configuration/configuration.js'
-import { checkNoPlaceholder } from '../agent/configuration/placeholders.js'
+import type { Configuration } from '../agent/configuration/configuration.ts'
+import { checkNoPlaceholder } from '../agent/configuration/placeholders.ts'
 import {
   checkPlacementAgainstManifest,
   getNodeName,
-} from '../agent/configuration/ring-placement.js'
-import { checkOwner, createCorruptDirectoryError } from '../agent/disk/data-directory.js'
-import type { LegacyNameValues } from '../agent/disk/legacy-names.js'
+} from '../agent/configuration/ring-placement.ts'
+import { checkOwner, createCorruptDirectoryError } from '../agent/disk/data-directory.ts'
+import type { LegacyNameValues } from '../agent/disk/legacy-names.ts'
 import {
   hasLeftMarker,
   hasStoredRing,
   readNodeManifest,
   type NodeManifest,
-} from '../agent/disk/node-manifest.js'
-import { openKeyringAsRepaired } from '../agent/disk/keyring-file.js'
-import { checkStorageSettings } from '../agent/disk/storage-settings.js'
-import { OperatorError } from '../agent/failure.js'
-import { checkApiExposure } from '../agent/health/unauthenticated-api.js'
-import { observeNewOffline } from '../agent/joining/former-ring.js'
+} from '../agent/disk/node-manifest.ts'
+import { openKeyringAsRepaired } from '../agent/disk/keyring-file.ts'
+import { checkStorageSettings } from '../agent/disk/storage-settings.ts'
+import { OperatorError } from '../agent/failure.ts'
+import { checkApiExposure } from '../agent/health/unauthenticated-api.ts'
+import { observeNewOffline } from '../agent/joining/former-ring.ts'
 import {
   checkStandby,
   checkBootstrapHasTokens,
@@ -30,15 +30,15 @@ import {
   hasBootstrapOptions,
   resolveBootstrapOptions,
   type BootstrapOptions,
-} from '../agent/joining/bootstrap-options.js'
-import { checkHasKey } from '../agent/joining/key-checks.js'
-import { checkNotRefused } from '../agent/joining/obstacle.js'
-import { LoadedFeatures } from '../agent/loaded-features.js'
-import { checkApplicationIsUsed } from '../agent/start.js'
-import { errorMessage } from '../base/error-details.js'
-import type { Address } from '../base/machine.js'
-import { FEATURES } from '../features/list.js'
-import { checkListenAddresses, checkPaths } from './host-resources.js'
+} from '../agent/joining/bootstrap-options.ts'
+import { checkHasKey } from '../agent/joining/key-checks.ts'
+import { checkNotRefused } from '../agent/joining/obstacle.ts'
+import { LoadedFeatures } from '../agent/loaded-features.ts'
+import { checkApplicationIsUsed } from '../agent/start.ts'
+import { errorMessage } from '../base/error-details.ts'
+import type { Address } from '../base/machine.ts'
+import { FEATURES } from '../features/list.ts'
+import { checkListenAddresses, checkPaths } from './host-resources.ts'
 
 const ignore = (): void => undefined
 

@@ -4,7 +4,7 @@
  *
  * @module murmuration-cluster/core
  */
-export { NEVER } from '../base/machine.js'
+export { NEVER } from '../base/machine.ts'
 export type {
   Address,
   Channel as TransportKind,
@@ -13,36 +13,36 @@ export type {
   Millis,
   StreamCloseReason,
   Ticket,
-} from '../base/machine.js'
-export { Random } from '../base/random.js'
-export { Driver } from '../agent/driver.js'
-export type { EffectHandlers } from '../agent/driver.js'
+} from '../base/machine.ts'
+export { Random } from '../base/random.ts'
+export { Driver } from '../agent/driver.ts'
+export type { EffectHandlers } from '../agent/driver.ts'
 
-export { Gossip } from '../gossip/gossip.js'
-export type { GossipOptions } from '../gossip/gossip.js'
-export type { GossipCommand } from '../gossip/command.js'
-export type { Accuser, GossipEvent } from '../gossip/event.js'
-export type { HostId, Identity } from '../gossip/identity.js'
-export type { MemberRole } from '../gossip/role.js'
-export { createGossipSettings, gossipSettings } from '../gossip/settings.js'
-export type { GossipSettings, Profile } from '../gossip/settings.js'
-export type { Evidence, GossipView, Liveness, MemberView } from '../gossip/view.js'
-export type { MetadataEntryView, SeedView } from '../gossip/view.js'
+export { Gossip } from '../gossip/gossip.ts'
+export type { GossipOptions } from '../gossip/gossip.ts'
+export type { GossipCommand } from '../gossip/command.ts'
+export type { Accuser, GossipEvent } from '../gossip/event.ts'
+export type { HostId, Identity } from '../gossip/identity.ts'
+export type { MemberRole } from '../gossip/role.ts'
+export { createGossipSettings, gossipSettings } from '../gossip/settings.ts'
+export type { GossipSettings, Profile } from '../gossip/settings.ts'
+export type { Evidence, GossipView, Liveness, MemberView } from '../gossip/view.ts'
+export type { MetadataEntryView, SeedView } from '../gossip/view.ts'
 
-export { Node } from '../node/node.js'
-export type { NodeCommand, NodeEvent } from '../node/node.js'
-export type { NodeOptions } from '../node/node-components.js'
-export type { Keyspace } from '../cluster/keyspace.js'
-export type { Endpoint, Endpoints } from '../reports/endpoints.js'
-export type { RingClash, RingNode, RingStatus } from '../reports/ring-status.js'
-export type { NodeState } from '../base/node-counts.js'
-export type { ClusterStatus, NodeStatus } from '../reports/status.js'
-export type { Waiting } from '../reports/waiting.js'
+export { Node } from '../node/node.ts'
+export type { NodeCommand, NodeEvent } from '../node/node.ts'
+export type { NodeOptions } from '../node/node-components.ts'
+export type { Keyspace } from '../cluster/keyspace.ts'
+export type { Endpoint, Endpoints } from '../reports/endpoints.ts'
+export type { RingClash, RingNode, RingStatus } from '../reports/ring-status.ts'
+export type { NodeState } from '../base/node-counts.ts'
+export type { ClusterStatus, NodeStatus } from '../reports/status.ts'
+export type { Waiting } from '../reports/waiting.ts'
 
-export { resolveSettings, withDefaults } from '../base/settings.js'
+export { resolveSettings, withDefaults } from '../base/settings.ts'
 export type {
   Setting,
   SettingDeclarations,
   SettingProblem,
   SettingValues,
-} from '../base/settings.js'
+} from '../base/settings.ts'

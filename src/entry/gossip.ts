@@ -4,17 +4,17 @@
  *
  * @module murmuration-cluster/gossip
  */
-import type { Membership } from '../membership/membership.js'
-import type { MembershipOptions } from '../membership/options.js'
-import { startMembership } from '../membership/start.js'
+import type { Membership } from '../membership/membership.ts'
+import type { MembershipOptions } from '../membership/options.ts'
+import { startMembership } from '../membership/start.ts'
 
-export { MembershipError } from '../membership/error.js'
-export type { ClusterMember } from '../membership/member-list.js'
-export type { Membership, MembershipEvents } from '../membership/membership.js'
-export type { MemberMetadata } from '../membership/metadata.js'
-export type { MembershipOptions } from '../membership/options.js'
-export type { MembershipWarning } from '../membership/warnings.js'
-export type { Profile } from '../gossip/settings.js'
+export { MembershipError } from '../membership/error.ts'
+export type { ClusterMember } from '../membership/member-list.ts'
+export type { Membership, MembershipEvents } from '../membership/membership.ts'
+export type { MemberMetadata } from '../membership/metadata.ts'
+export type { MembershipOptions } from '../membership/options.ts'
+export type { MembershipWarning } from '../membership/warnings.ts'
+export type { Profile } from '../gossip/settings.ts'
 
 /**
  * Starts a member. The promise resolves once it listens, before any seed has responded, so
@@ -32,9 +32,9 @@ export type { Profile } from '../gossip/settings.js'
 export function createMembership(options: MembershipOptions): Promise<Membership> {
   return startMembership(options, async (scope, cluster, keyring) => {
     const { InMemoryEncryption } =
-      await import('../features/security/encryption/in-memory-encryption.js')
+      await import('../features/security/encryption/in-memory-encryption.ts')
     if (keyring !== undefined) return new InMemoryEncryption(scope, cluster, keyring)
-    const { openLoopbackKey } = await import('../agent/disk/loopback-key.js')
+    const { openLoopbackKey } = await import('../agent/disk/loopback-key.ts')
     return new InMemoryEncryption(scope, cluster, await openLoopbackKey(scope))
   })
 }

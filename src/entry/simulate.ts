@@ -3,7 +3,7 @@
  *
  * @module murmuration-cluster/simulate
  */
-export { simulate, sweep } from '../../simulations/command/library/simulate.js'
+export { simulate, sweep } from '../../simulations/command/library/simulate.ts'
 export type {
   ExperimentOptions,
   ParameterSweepOptions,
@@ -15,14 +15,14 @@ export type {
   SimulationOptions,
   SimulationResult,
   SweepGroup,
-} from '../../simulations/command/library/types.js'
-export type { Distribution, OwnMeasureSeries } from '../../simulations/command/sweep/tally.js'
-export type { Violation } from '../../simulations/checkers/check.js'
-export type { InformedSample } from '../../simulations/scenarios/measures/informed.js'
+} from '../../simulations/command/library/types.ts'
+export type { Distribution, OwnMeasureSeries } from '../../simulations/command/sweep/tally.ts'
+export type { Violation } from '../../simulations/checkers/check.ts'
+export type { InformedSample } from '../../simulations/scenarios/measures/informed.ts'
 export type {
   MeasureName,
   OwnMeasureName,
-} from '../../simulations/scenarios/measures/declarations.js'
+} from '../../simulations/scenarios/measures/declarations.ts'
 
 export type {
   ObservedNode,
@@ -33,4 +33,4 @@ export type {
   SimulatedMemberEvent,
   SimulatedNode,
   SimulatedProtocol,
-} from '../base/simulated-protocol.js'
+} from '../base/simulated-protocol.ts'

@@ -9,16 +9,16 @@ export {
   MAX_STORAGE_KEY_BYTES,
   MAX_STORAGE_VALUE_BYTES,
   StorageError,
-} from '../base/storage.js'
-export type { Change, Digest, Engine, Entry, Span, Storage } from '../base/storage.js'
-export type { OpenEngine, StorageErrorCode } from '../base/storage.js'
-export { MAX_WAL_RECORD_BYTES } from '../features/kv/core/wal.js'
-export type { Logged, Position, Wal } from '../features/kv/core/wal.js'
-export { Digester } from '../features/kv/core/digester.js'
-export type { Hash } from '../features/kv/core/digester.js'
+} from '../base/storage.ts'
+export type { Change, Digest, Engine, Entry, Span, Storage } from '../base/storage.ts'
+export type { OpenEngine, StorageErrorCode } from '../base/storage.ts'
+export { MAX_WAL_RECORD_BYTES } from '../features/kv/core/wal.ts'
+export type { Logged, Position, Wal } from '../features/kv/core/wal.ts'
+export { Digester } from '../features/kv/core/digester.ts'
+export type { Hash } from '../features/kv/core/digester.ts'
 
-export { MemoryStorage } from '../features/kv/core/memory-storage.js'
-export { LevelStorage } from '../features/kv/agent/level-storage.js'
-export type { LevelStorageOptions } from '../features/kv/agent/level-storage.js'
-export { LevelWal } from '../features/kv/agent/level-wal.js'
-export type { LevelOptions } from '../agent/disk/level-file.js'
+export { MemoryStorage } from '../features/kv/core/memory-storage.ts'
+export { LevelStorage } from '../features/kv/agent/level-storage.ts'
+export type { LevelStorageOptions } from '../features/kv/agent/level-storage.ts'
+export { LevelWal } from '../features/kv/agent/level-wal.ts'
+export type { LevelOptions } from '../agent/disk/level-file.ts'

@@ -5,9 +5,9 @@
  *
  * @module murmuration-cluster/store
  */
-export { ReplicatedStore } from '../store/replicated-store.js'
-export type { ReplicatedStoreOptions } from '../store/replicated-store.js'
-export { NoQuorumError } from '../store/coordinator.js'
-export type { RowStorage, StoreRow, StoreTransport, TokenInterval } from '../store/row-storage.js'
-export type { OwnRange, OwnRanges, StoreKeyspace, KeyReplica } from '../store/store-keyspace.js'
-export { computeKeyToken as tokenOf } from '../store/token-intervals.js'
+export { ReplicatedStore } from '../store/replicated-store.ts'
+export type { ReplicatedStoreOptions } from '../store/replicated-store.ts'
+export { NoQuorumError } from '../store/coordinator.ts'
+export type { RowStorage, StoreRow, StoreTransport, TokenInterval } from '../store/row-storage.ts'
+export type { OwnRange, OwnRanges, StoreKeyspace, KeyReplica } from '../store/store-keyspace.ts'
+export { computeKeyToken as tokenOf } from '../store/token-intervals.ts'

@@ -4,18 +4,18 @@
  *
  * @module murmuration-cluster/testing
  */
-export { ContractError } from '../features/kv/core/contract/case.js'
+export { ContractError } from '../features/kv/core/contract/case.ts'
 export type {
   ContractCase,
   ContractFixture,
   ContractFixtureFactory,
-} from '../features/kv/core/contract/case.js'
+} from '../features/kv/core/contract/case.ts'
 export {
   batchesForever,
   checkBatches,
   engineContract,
-} from '../features/kv/core/contract/engine-contract.js'
-export { storageContract } from '../features/kv/core/contract/storage-contract.js'
-export { walContract } from '../features/kv/core/contract/wal-contract.js'
-export { rpcContract } from '../features/kv/core/contract/rpc-contract.js'
-export type { RpcPair } from '../features/kv/core/contract/rpc-contract.js'
+} from '../features/kv/core/contract/engine-contract.ts'
+export { storageContract } from '../features/kv/core/contract/storage-contract.ts'
+export { walContract } from '../features/kv/core/contract/wal-contract.ts'
+export { rpcContract } from '../features/kv/core/contract/rpc-contract.ts'
+export type { RpcPair } from '../features/kv/core/contract/rpc-contract.ts'

@@ -3,8 +3,8 @@
  * is part of the library, which must not depend on the CLI or on commander. The bundle has
  * static imports in place of this module, which load faster: see `scripts/bundle.mjs`.
  */
-import type { FeatureCommands } from '../cli/feature-commands.js'
-import { FEATURES } from './list.js'
+import type { FeatureCommands } from '../cli/feature-commands.ts'
+import { FEATURES } from './list.ts'
 
 /** In the order of the list. */
 export const featureCommands: readonly FeatureCommands[] = await Promise.all(

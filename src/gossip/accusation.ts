@@ -1,5 +1,5 @@
 /** A member's report that it suspects another, and the evidence that it has. */
-import type { InstanceId } from './identity.js'
+import type { InstanceId } from './identity.ts'
 
 export type Accusation = SilenceAccusation | CrashAccusation
 

@@ -1,34 +1,34 @@
 /** Builds the immutable view of the member table that the API, the CLI and tests read. */
-import type { Millis } from '../base/machine.js'
-import type { ClockView, GossipView, Liveness, MemberView, MetadataEntryView } from './view.js'
-import type { Counters } from './counters.js'
-import type { FailureDetector } from './detector/failure-detector.js'
-import type { Suspicions } from './detector/suspicions.js'
-import type { ReplyHandler } from './dispatch/reply-handler.js'
-import type { AntiEntropy } from './dissemination/anti-entropy.js'
-import type { NodeMetadata } from './dissemination/node-metadata.js'
-import type { HostId } from './identity.js'
-import type { FullTables } from './membership/full-tables.js'
-import type { LocalMember } from './membership/local-member.js'
-import type { SeedList } from './membership/seeds.js'
-import type { MonitoredPeers } from './probes/monitored-peers.js'
-import type { LocalHealth } from './probes/local-health.js'
-import type { OverloadDetector } from './probes/overload.js'
-import type { RttEstimator } from './probes/round-trip.js'
-import type { AwaitedMembers } from './table/awaited-members.js'
-import type { ClusterClock } from './table/cluster-clock.js'
-import type { PastInstances } from './table/past-instances.js'
-import type { RejectedMembers } from './table/rejected-members.js'
-import type { WallTime } from './table/wall-time.js'
+import type { Millis } from '../base/machine.ts'
+import type { ClockView, GossipView, Liveness, MemberView, MetadataEntryView } from './view.ts'
+import type { Counters } from './counters.ts'
+import type { FailureDetector } from './detector/failure-detector.ts'
+import type { Suspicions } from './detector/suspicions.ts'
+import type { ReplyHandler } from './dispatch/reply-handler.ts'
+import type { AntiEntropy } from './dissemination/anti-entropy.ts'
+import type { NodeMetadata } from './dissemination/node-metadata.ts'
+import type { HostId } from './identity.ts'
+import type { FullTables } from './membership/full-tables.ts'
+import type { LocalMember } from './membership/local-member.ts'
+import type { SeedList } from './membership/seeds.ts'
+import type { MonitoredPeers } from './probes/monitored-peers.ts'
+import type { LocalHealth } from './probes/local-health.ts'
+import type { OverloadDetector } from './probes/overload.ts'
+import type { RttEstimator } from './probes/round-trip.ts'
+import type { AwaitedMembers } from './table/awaited-members.ts'
+import type { ClusterClock } from './table/cluster-clock.ts'
+import type { PastInstances } from './table/past-instances.ts'
+import type { RejectedMembers } from './table/rejected-members.ts'
+import type { WallTime } from './table/wall-time.ts'
 import {
   NO_MEMBER,
   SELF,
   type MemberTable,
   type MemberIndex,
   type ReadonlyMemberTable,
-} from './table/members.js'
-import { isGone, type MemberState } from './precedence.js'
-import { entersRing } from './role.js'
+} from './table/members.ts'
+import { isGone, type MemberState } from './precedence.ts'
+import { entersRing } from './role.ts'
 
 /** Partial views, and those of larger clusters, omit each member's observers, which monitor it. */
 const MAX_MEMBERS_FOR_OBSERVERS = 64

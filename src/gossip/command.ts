@@ -1,12 +1,12 @@
 /** The commands that the agent sends to the gossip state machine, and the handler for bans. */
-import type { Millis } from '../base/machine.js'
-import type { HostId } from './identity.js'
-import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from './table/members.js'
-import type { Admission } from './membership/admission.js'
-import type { MissingMembers } from './table/missing-members.js'
-import { supersedes } from './precedence.js'
-import type { MemberTransitions } from './membership/member-transitions.js'
-import type { ResolvedSeeds } from './membership/seeds.js'
+import type { Millis } from '../base/machine.ts'
+import type { HostId } from './identity.ts'
+import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from './table/members.ts'
+import type { Admission } from './membership/admission.ts'
+import type { MissingMembers } from './table/missing-members.ts'
+import { supersedes } from './precedence.ts'
+import type { MemberTransitions } from './membership/member-transitions.ts'
+import type { ResolvedSeeds } from './membership/seeds.ts'
 
 /** A command to the gossip state machine. */
 export type GossipCommand =

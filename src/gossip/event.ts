@@ -4,9 +4,9 @@
  *
  * Kinds and field names are public, and so frozen.
  */
-import type { AdvisedRejection } from '../base/advice.js'
-import type { Address, Millis } from '../base/machine.js'
-import type { HostId, Identity } from './identity.js'
+import type { AdvisedRejection } from '../base/advice.ts'
+import type { Address, Millis } from '../base/machine.ts'
+import type { HostId, Identity } from './identity.ts'
 
 /**
  * A member that reported another as suspect or down. `hostId` is null if the accuser is unknown to

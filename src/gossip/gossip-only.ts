@@ -1,6 +1,6 @@
 /** How an agent treats the members in its view that never enter a ring. See `role.ts`. */
-import type { GossipView, MemberView } from './view.js'
-import { entersRing, isApplicationHost, isExpectedBack } from './role.js'
+import type { GossipView, MemberView } from './view.ts'
+import { entersRing, isApplicationHost, isExpectedBack } from './role.ts'
 
 /** Returns the view without gossip-only members, which never take part in the ring. */
 export function withoutGossipOnly<View extends Pick<GossipView, 'members'>>(view: View): View {

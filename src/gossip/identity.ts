@@ -2,11 +2,11 @@
  * The identity of a node during one generation. Its fields are sent together and do not change
  * until the node restarts. The host ID identifies the node; name and address are only attributes.
  */
-import { at } from '../base/assert.js'
-import type { Address } from '../base/machine.js'
-import { scramble } from '../base/random.js'
-import type { MemberRole } from './role.js'
-import { decodeRole } from './wire/role-encoding.js'
+import { at } from '../base/assert.ts'
+import type { Address } from '../base/machine.ts'
+import { scramble } from '../base/random.ts'
+import type { MemberRole } from './role.ts'
+import { decodeRole } from './wire/role-encoding.ts'
 
 /**
  * 128 random bits, generated once and persisted. Formatted like a UUID: 8-4-4-4-12 lowercase hex

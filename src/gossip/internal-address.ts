@@ -1,10 +1,10 @@
 /** Reads the address at which a member is reached within its own datacenter. */
-import type { Address } from '../base/machine.js'
-import { findMetadataValue, INTERNAL_ADDRESS_METADATA_KEY } from '../base/metadata-keys.js'
-import { readUtf8 } from '../base/utf8.js'
-import type { MemberIndex, ReadonlyMemberTable } from './table/members.js'
-import type { MemberView } from './view.js'
-import { findMetadataEntry } from './wire/metadata-set.js'
+import type { Address } from '../base/machine.ts'
+import { findMetadataValue, INTERNAL_ADDRESS_METADATA_KEY } from '../base/metadata-keys.ts'
+import { readUtf8 } from '../base/utf8.ts'
+import type { MemberIndex, ReadonlyMemberTable } from './table/members.ts'
+import type { MemberView } from './view.ts'
+import { findMetadataEntry } from './wire/metadata-set.ts'
 
 /** Returns the internal address that a member has published, if any. */
 export function readInternalAddress(

@@ -1,7 +1,7 @@
 /** Derives a member's status from a view, and finds the members that a user refers to. */
-import { matchesAddress, splitAddress } from '../base/address.js'
-import type { HostId } from './identity.js'
-import type { MemberView } from './view.js'
+import { matchesAddress, splitAddress } from '../base/address.ts'
+import type { HostId } from './identity.ts'
+import type { MemberView } from './view.ts'
 
 /** A member is up, suspected or down until it departs in one of three ways. */
 export type MemberStatus = 'up' | 'suspect' | 'down' | 'left' | 'removed' | 'replaced'

@@ -2,8 +2,8 @@
  * Collects the effects of one step. The machine returns them at the end of the step, so no listener
  * is called in the middle of a decision.
  */
-import type { Address, Channel, Effect, StreamHoldMode, Ticket } from '../base/machine.js'
-import type { GossipEvent } from './event.js'
+import type { Address, Channel, Effect, StreamHoldMode, Ticket } from '../base/machine.ts'
+import type { GossipEvent } from './event.ts'
 
 export const NO_EFFECTS: readonly Effect<GossipEvent>[] = []
 

@@ -3,7 +3,7 @@
  * banning). The rules apply within one generation. A higher generation overrides everything except
  * a ban, which is permanent.
  */
-import type { Incarnation } from './identity.js'
+import type { Incarnation } from './identity.ts'
 
 /** In the order of their wire codes. */
 export const MEMBER_STATES = ['alive', 'suspect', 'down', 'left', 'removed', 'replaced'] as const

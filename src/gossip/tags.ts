@@ -2,8 +2,8 @@
  * Tags are string labels on a node, such as its role. Each is one metadata entry. Operators set them
  * on agents, and `createMembership` exposes them as a member's metadata.
  */
-import { readUtf8 } from '../base/utf8.js'
-import type { MetadataEntry } from './wire/metadata-set.js'
+import { readUtf8 } from '../base/utf8.ts'
+import type { MetadataEntry } from './wire/metadata-set.ts'
 
 /** The prefix of the metadata keys that hold tags. */
 export const TAG_METADATA_PREFIX = 'tag.'

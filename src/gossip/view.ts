@@ -1,7 +1,7 @@
 /** The types of the immutable view that one node has of the cluster. */
-import type { Address, Millis, WallMillis } from '../base/machine.js'
-import type { HostId } from './identity.js'
-import type { MemberRole } from './role.js'
+import type { Address, Millis, WallMillis } from '../base/machine.ts'
+import type { HostId } from './identity.ts'
+import type { MemberRole } from './role.ts'
 
 /** A member's liveness according to this node's failure detector. */
 export type Liveness = 'up' | 'suspect' | 'down'

@@ -1,14 +1,14 @@
 /** An acceptor's replies to the queries of operators. `lock-queries.ts` combines them. */
-import type { Millis } from '../base/machine.js'
-import type { HostId } from '../gossip/identity.js'
-import type { ListedLock } from './lock-event.js'
-import type { LockBodyByKind } from './lock-message.js'
-import type { LockRegisters } from './lock-registers.js'
-import type { LockValue } from './lock.js'
-import { FIRST_LOCK_NAME, HIGHEST_BALLOT_NAME } from './lock.js'
-import type { SessionTable } from './session-table.js'
-import { MAX_SESSION_TTL_MS } from './timing.js'
-import type { WaitQueues } from './wait-queues.js'
+import type { Millis } from '../base/machine.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { ListedLock } from './lock-event.ts'
+import type { LockBodyByKind } from './lock-message.ts'
+import type { LockRegisters } from './lock-registers.ts'
+import type { LockValue } from './lock.ts'
+import { FIRST_LOCK_NAME, HIGHEST_BALLOT_NAME } from './lock.ts'
+import type { SessionTable } from './session-table.ts'
+import { MAX_SESSION_TTL_MS } from './timing.ts'
+import type { WaitQueues } from './wait-queues.ts'
 
 interface InspectedState {
   readonly registers: LockRegisters

@@ -6,10 +6,10 @@
  * ballot up to the ceiling counts as promised. For example, with a ceiling of 8192, ballots 5 and 6
  * are promised without a write, and a restarted acceptor rejects both.
  */
-import { assert } from '../base/assert.js'
-import { NEVER, type Millis, type Ticket } from '../base/machine.js'
-import type { LockOutbox } from './lock-outbox.js'
-import { createStatusWrite, type AcceptorStatus, type DiskWrite } from './stored-locks.js'
+import { assert } from '../base/assert.ts'
+import { NEVER, type Millis, type Ticket } from '../base/machine.ts'
+import type { LockOutbox } from './lock-outbox.ts'
+import { createStatusWrite, type AcceptorStatus, type DiskWrite } from './stored-locks.ts'
 
 /**
  * Number of ballots that can be promised in memory after one write of the ceiling. A restart skips

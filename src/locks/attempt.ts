@@ -1,10 +1,10 @@
 /** The state of a proposer's attempt to acquire or release one lock. */
-import { assert } from '../base/assert.js'
-import { NEVER, type Millis } from '../base/machine.js'
-import type { HostId } from '../gossip/identity.js'
-import { majority } from '../cluster/record/record.js'
-import type { LockReply } from './lock-message.js'
-import type { LockValue, SessionId } from './lock.js'
+import { assert } from '../base/assert.ts'
+import { NEVER, type Millis } from '../base/machine.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { majority } from '../cluster/record/record.ts'
+import type { LockReply } from './lock-message.ts'
+import type { LockValue, SessionId } from './lock.ts'
 
 export type PrepareReply = Extract<LockReply, { readonly kind: 'promise' }>
 

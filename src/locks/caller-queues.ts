@@ -4,11 +4,11 @@
  *
  * A `claim` is the ID of a caller's request.
  */
-import { assertDefined } from '../base/assert.js'
-import { LinkedQueue } from '../base/linked-queue.js'
-import type { AcquireRequest, AcquireWaitReason } from './lock-event.js'
-import type { LockOutbox } from './lock-outbox.js'
-import { findLockNameProblem, type LockValue } from './lock.js'
+import { assertDefined } from '../base/assert.ts'
+import { LinkedQueue } from '../base/linked-queue.ts'
+import type { AcquireRequest, AcquireWaitReason } from './lock-event.ts'
+import type { LockOutbox } from './lock-outbox.ts'
+import { findLockNameProblem, type LockValue } from './lock.ts'
 
 /** Maximum number of held and requested locks on one agent. */
 const MAX_CALLERS = 200_000

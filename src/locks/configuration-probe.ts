@@ -6,10 +6,10 @@
  * of its predecessor has moved on. If too many acceptors of configuration k are still in k after
  * this process has started, no configuration after k had started before the restart.
  */
-import { NEVER, type Millis } from '../base/machine.js'
-import type { HostId } from '../gossip/identity.js'
-import { majority, type LockVoters } from '../cluster/record/record.js'
-import type { LockOutbox } from './lock-outbox.js'
+import { NEVER, type Millis } from '../base/machine.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { majority, type LockVoters } from '../cluster/record/record.ts'
+import type { LockOutbox } from './lock-outbox.ts'
 
 const PROBE_INTERVAL_MS: Millis = 200
 /** After this many rounds without a confirmation, the probe no longer delays a reconfiguration. */

@@ -5,9 +5,9 @@
  *
  * Holding a message is safe, because the protocol tolerates any delay and any duplicate.
  */
-import type { Millis } from '../base/machine.js'
-import type { LockMessage } from './lock-message.js'
-import type { LockTransport } from './lock-outbox.js'
+import type { Millis } from '../base/machine.ts'
+import type { LockMessage } from './lock-message.ts'
+import type { LockTransport } from './lock-outbox.ts'
 
 export interface EarlyMessage {
   readonly message: LockMessage

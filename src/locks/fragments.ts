@@ -9,7 +9,7 @@
  * once. The sender relies on a timeout, slightly longer than a round trip, only if no
  * acknowledgement arrives at all.
  */
-import { BoundedMap } from '../base/bounded-map.js'
+import { BoundedMap } from '../base/bounded-map.ts'
 import {
   blob,
   checked,
@@ -18,12 +18,12 @@ import {
   decodeBytes,
   remainingBytes,
   struct,
-} from '../base/codec.js'
-import { u48, varint, type Infer } from '../base/codec.js'
-import { NEVER, type Address, type Millis } from '../base/machine.js'
-import type { Random } from '../base/random.js'
-import { LOCK_MAGIC } from './lock-message.js'
-import type { LockOutbox } from './lock-outbox.js'
+} from '../base/codec.ts'
+import { u48, varint, type Infer } from '../base/codec.ts'
+import { NEVER, type Address, type Millis } from '../base/machine.ts'
+import type { Random } from '../base/random.ts'
+import { LOCK_MAGIC } from './lock-message.ts'
+import type { LockOutbox } from './lock-outbox.ts'
 
 /** Datagram types: the byte that follows the magic number of the lock protocol. */
 const FRAGMENT_TYPE = 2

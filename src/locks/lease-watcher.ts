@@ -1,11 +1,11 @@
 /** The leases of other agents, as seen by an agent that waits for their locks. */
-import { NEVER, type Millis } from '../base/machine.js'
-import type { Random } from '../base/random.js'
-import type { HostId } from '../gossip/identity.js'
-import { majority } from '../cluster/record/record.js'
-import type { LockBodyByKind } from './lock-message.js'
-import type { LockOutbox } from './lock-outbox.js'
-import type { SessionId } from './lock.js'
+import { NEVER, type Millis } from '../base/machine.ts'
+import type { Random } from '../base/random.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { majority } from '../cluster/record/record.ts'
+import type { LockBodyByKind } from './lock-message.ts'
+import type { LockOutbox } from './lock-outbox.ts'
+import type { SessionId } from './lock.ts'
 
 /** How long a query about a holder's lease waits for replies before it is resent. */
 const LEASE_QUERY_TIMEOUT_MS: Millis = 500

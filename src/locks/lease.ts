@@ -1,11 +1,11 @@
 /** An agent's own lease, under which it holds all its locks. */
-import { NEVER, type Millis } from '../base/machine.js'
-import type { HostId } from '../gossip/identity.js'
-import { majority } from '../cluster/record/record.js'
-import type { LockOutbox } from './lock-outbox.js'
-import type { SessionId } from './lock.js'
-import { MAX_CLOCK_DRIFT } from './timing.js'
-import { WORK_STOP_MS } from '../cluster/lock-durations.js'
+import { NEVER, type Millis } from '../base/machine.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { majority } from '../cluster/record/record.ts'
+import type { LockOutbox } from './lock-outbox.ts'
+import type { SessionId } from './lock.ts'
+import { MAX_CLOCK_DRIFT } from './timing.ts'
+import { WORK_STOP_MS } from '../cluster/lock-durations.ts'
 
 /**
  * With five renewals per TTL, three may be lost. With fewer, the minimum TTL would leave no room

@@ -12,11 +12,11 @@ import {
   struct,
   varint,
   type Infer,
-} from '../base/codec.js'
-import type { Millis } from '../base/machine.js'
-import type { HostId } from '../gossip/identity.js'
-import { hostId } from '../cluster/record/fields.js'
-import { Holder, MAX_LOCK_LIST_ITEMS, lockName, LockValue } from './lock.js'
+} from '../base/codec.ts'
+import type { Millis } from '../base/machine.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { hostId } from '../cluster/record/fields.ts'
+import { Holder, MAX_LOCK_LIST_ITEMS, lockName, LockValue } from './lock.ts'
 
 export interface AcquireRequest {
   /** The request ID, chosen by the host and unique within the lifetime of a node. */

@@ -21,10 +21,10 @@ import {
   varint,
   type Codec,
   type Infer,
-} from '../base/codec.js'
-import type { Millis } from '../base/machine.js'
-import { hostId, tryEncode } from '../cluster/record/fields.js'
-import { ListedLock, VoterLockReport } from './lock-event.js'
+} from '../base/codec.ts'
+import type { Millis } from '../base/machine.ts'
+import { hostId, tryEncode } from '../cluster/record/fields.ts'
+import { ListedLock, VoterLockReport } from './lock-event.ts'
 import {
   MAX_LOCK_LIST_ITEMS,
   MAX_LOCK_NAME_BYTES,
@@ -32,7 +32,7 @@ import {
   LockValue,
   SessionId,
   estimateValueSize,
-} from './lock.js'
+} from './lock.ts'
 
 /** The first byte of every lock message. No gossip or ring message begins with it. */
 export const LOCK_MAGIC = 0x4c

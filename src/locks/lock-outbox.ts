@@ -2,10 +2,10 @@
  * Collects the messages, disk writes and events of one step, so that requests to the voters and
  * replies to one agent can be batched.
  */
-import type { Address, Effect, Ticket } from '../base/machine.js'
-import type { HostId } from '../gossip/identity.js'
-import type { LockEvent } from './lock-event.js'
-import type { LockReply, LockRequest, LockBody } from './lock-message.js'
+import type { Address, Effect, Ticket } from '../base/machine.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { LockEvent } from './lock-event.ts'
+import type { LockReply, LockRequest, LockBody } from './lock-message.ts'
 
 /**
  * How a message is sent: over the stream, as one datagram that may be lost, or as fragments.

@@ -2,15 +2,15 @@
  * Queries for operators: lists the held locks, and shows each voter's state of one lock. A query
  * goes to all voters, and combines their replies (`acceptor-reports.ts`).
  */
-import { NEVER, type Millis } from '../base/machine.js'
-import { utf8Length } from '../base/utf8.js'
-import type { HostId } from '../gossip/identity.js'
-import { majority } from '../cluster/record/record.js'
-import type { ListedLock, LockCommand, VoterLockReport } from './lock-event.js'
-import type { LockBodyByKind, LockBody } from './lock-message.js'
-import type { LockOutbox } from './lock-outbox.js'
-import { MAX_LOCK_NAME_BYTES, type LockValue } from './lock.js'
-import { MAX_CLOCK_DRIFT } from './timing.js'
+import { NEVER, type Millis } from '../base/machine.ts'
+import { utf8Length } from '../base/utf8.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { majority } from '../cluster/record/record.ts'
+import type { ListedLock, LockCommand, VoterLockReport } from './lock-event.ts'
+import type { LockBodyByKind, LockBody } from './lock-message.ts'
+import type { LockOutbox } from './lock-outbox.ts'
+import { MAX_LOCK_NAME_BYTES, type LockValue } from './lock.ts'
+import { MAX_CLOCK_DRIFT } from './timing.ts'
 
 type InspectionCommand = Extract<LockCommand, { kind: 'lock.list' | 'lock.look' }>
 type InspectionReply = LockBodyByKind<'listed' | 'inspected'>

@@ -1,10 +1,10 @@
 /** The in-memory CASPaxos registers of one lock acceptor. */
-import { assert, assertDefined } from '../base/assert.js'
-import { partitionPoint } from '../base/binary-search.js'
-import type { TransferredRegister } from './lock-message.js'
-import type { Requester } from './lock-outbox.js'
-import type { LockValue } from './lock.js'
-import { FREE_LOCK, mustRetain } from './lock.js'
+import { assert, assertDefined } from '../base/assert.ts'
+import { partitionPoint } from '../base/binary-search.ts'
+import type { TransferredRegister } from './lock-message.ts'
+import type { Requester } from './lock-outbox.ts'
+import type { LockValue } from './lock.ts'
+import { FREE_LOCK, mustRetain } from './lock.ts'
 
 interface Register {
   /** The highest ballot that was promised. */

@@ -4,28 +4,28 @@
  * record makes this node a lock voter. This file dispatches incoming messages to them, adds headers
  * to outgoing ones, and collects the effects of each step.
  */
-import { NEVER, type Millis, type Address, type Ticket, type Effect } from '../base/machine.js'
-import type { HostId } from '../gossip/identity.js'
-import type { LockVoterReport } from '../cluster/plan/lock-voter-reports.js'
-import type { RecordDigest } from '../cluster/record/digest.js'
-import type { LockVoters } from '../cluster/record/record.js'
-import { LockAcceptor, type AcceptorMembers, type LockAcceptorOptions } from './acceptor.js'
-import { toBallotTime } from './clock-ballot.js'
-import { EarlyMessages, type EarlyMessage } from './early-messages.js'
-import { FragmentTransport, isFragment, decodeFragment } from './fragments.js'
-import type { AcquireRequest, LockCommand, LockEvent } from './lock-event.js'
+import { NEVER, type Millis, type Address, type Ticket, type Effect } from '../base/machine.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { LockVoterReport } from '../cluster/plan/lock-voter-reports.ts'
+import type { RecordDigest } from '../cluster/record/digest.ts'
+import type { LockVoters } from '../cluster/record/record.ts'
+import { LockAcceptor, type AcceptorMembers, type LockAcceptorOptions } from './acceptor.ts'
+import { toBallotTime } from './clock-ballot.ts'
+import { EarlyMessages, type EarlyMessage } from './early-messages.ts'
+import { FragmentTransport, isFragment, decodeFragment } from './fragments.ts'
+import type { AcquireRequest, LockCommand, LockEvent } from './lock-event.ts'
 import {
   encodeLockMessage,
   decodeLockMessage,
   type LockRequest,
   type LockBody,
   type LockMessage,
-} from './lock-message.js'
-import { LockOutbox, type LockEnvelope, type LockTransport } from './lock-outbox.js'
-import { LockQueries } from './lock-queries.js'
-import { LockProposer, type LockProposerOptions } from './proposer.js'
-import { computeStartupGrace } from './timing.js'
-import { ValueRegisters } from './value-registers.js'
+} from './lock-message.ts'
+import { LockOutbox, type LockEnvelope, type LockTransport } from './lock-outbox.ts'
+import { LockQueries } from './lock-queries.ts'
+import { LockProposer, type LockProposerOptions } from './proposer.ts'
+import { computeStartupGrace } from './timing.ts'
+import { ValueRegisters } from './value-registers.ts'
 
 export interface LocksOptions extends LockAcceptorOptions, LockProposerOptions {
   /** The longest TTL that agents are assumed to use. Defaults to the default lock TTL. */

@@ -4,10 +4,10 @@
  * protected resource can reject requests from an earlier holder. A register may store a value
  * instead of a lock: see `value-registers.ts`.
  */
-import { checked, list, struct, text, varint, type Codec, type Infer } from '../base/codec.js'
-import { utf8Length } from '../base/utf8.js'
-import { isOlderGeneration } from '../gossip/table/generation.js'
-import { hostId } from '../cluster/record/fields.js'
+import { checked, list, struct, text, varint, type Codec, type Infer } from '../base/codec.ts'
+import { utf8Length } from '../base/utf8.ts'
+import { isOlderGeneration } from '../gossip/table/generation.ts'
+import { hostId } from '../cluster/record/fields.ts'
 
 /** Maximum length of a lock name, in bytes of UTF-8. */
 export const MAX_LOCK_NAME_BYTES = 255

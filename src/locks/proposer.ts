@@ -19,12 +19,12 @@
  * If the session expires, all locks are lost. The proposer runs one ballot per lock at a time, on
  * behalf of the first local caller (`caller-queues.ts`).
  */
-import { assert } from '../base/assert.js'
-import { BoundedMap } from '../base/bounded-map.js'
-import { NEVER, type Millis } from '../base/machine.js'
-import type { Random } from '../base/random.js'
-import type { HostId } from '../gossip/identity.js'
-import { isQuorum, majority, type LockVoters } from '../cluster/record/record.js'
+import { assert } from '../base/assert.ts'
+import { BoundedMap } from '../base/bounded-map.ts'
+import { NEVER, type Millis } from '../base/machine.ts'
+import type { Random } from '../base/random.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { isQuorum, majority, type LockVoters } from '../cluster/record/record.ts'
 import {
   createAttempt,
   pauseAttempt,
@@ -34,20 +34,20 @@ import {
   mayLearnMore,
   type PrepareReply,
   type Attempt,
-} from './attempt.js'
-import { CallerQueues, type LockLossReason } from './caller-queues.js'
-import { LeaseWatcher } from './lease-watcher.js'
-import { Lease } from './lease.js'
-import type { AcquireRequest, AcquireWaitReason } from './lock-event.js'
-import type { LockReply, LockBodyByKind, LockBody } from './lock-message.js'
-import type { LockOutbox } from './lock-outbox.js'
-import { isSameId, type LockValue, type SessionId } from './lock.js'
+} from './attempt.ts'
+import { CallerQueues, type LockLossReason } from './caller-queues.ts'
+import { LeaseWatcher } from './lease-watcher.ts'
+import { Lease } from './lease.ts'
+import type { AcquireRequest, AcquireWaitReason } from './lock-event.ts'
+import type { LockReply, LockBodyByKind, LockBody } from './lock-message.ts'
+import type { LockOutbox } from './lock-outbox.ts'
+import { isSameId, type LockValue, type SessionId } from './lock.ts'
 import {
   computeBallotBackoff,
   CLIENT_STOP_MS,
   computeSessionTtl,
   type LockWallClock,
-} from './timing.js'
+} from './timing.ts'
 
 /**
  * Maximum number of released locks whose next promise is cached. Lower than the number of free

@@ -2,11 +2,11 @@
  * The acceptor's side of sessions. A session is revoked only after a full TTL without renewal, and
  * in two steps: its renewals are rejected at once, and it counts as revoked once that is durable.
  */
-import type { Millis } from '../base/machine.js'
-import type { HostId } from '../gossip/identity.js'
-import type { SessionId } from './lock.js'
-import { isEarlierSession, isSameId } from './lock.js'
-import { MAX_CLOCK_DRIFT, type LockWallClock } from './timing.js'
+import type { Millis } from '../base/machine.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { SessionId } from './lock.ts'
+import { isEarlierSession, isSameId } from './lock.ts'
+import { MAX_CLOCK_DRIFT, type LockWallClock } from './timing.ts'
 
 interface Renewal {
   readonly session: SessionId

@@ -5,13 +5,13 @@
  * The acceptor stops at once, and records that on disk. It resumes with empty registers, and only
  * in a configuration in which it cannot have voted before (see `configuration-probe.ts`).
  */
-import { assert } from '../base/assert.js'
-import type { Millis } from '../base/machine.js'
-import type { HostId } from '../gossip/identity.js'
-import type { LockVoters } from '../cluster/record/record.js'
-import type { AcceptorStorage } from './acceptor-storage.js'
-import { ConfigurationProbe } from './configuration-probe.js'
-import type { LockOutbox } from './lock-outbox.js'
+import { assert } from '../base/assert.ts'
+import type { Millis } from '../base/machine.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { LockVoters } from '../cluster/record/record.ts'
+import type { AcceptorStorage } from './acceptor-storage.ts'
+import { ConfigurationProbe } from './configuration-probe.ts'
+import type { LockOutbox } from './lock-outbox.ts'
 
 type StatusStorage = Pick<AcceptorStorage<never>, 'status' | 'updateStatus' | 'persist'>
 

@@ -6,15 +6,15 @@
  * voting, and that majority overlaps every quorum that chose a value or promised a ballot. One new
  * acceptor that already votes is sufficient too, because it has done the same.
  */
-import { assert } from '../base/assert.js'
-import { NEVER, type Millis } from '../base/machine.js'
-import type { HostId } from '../gossip/identity.js'
-import { majority, type LockVoters } from '../cluster/record/record.js'
-import type { LockBodyByKind } from './lock-message.js'
-import type { LockOutbox } from './lock-outbox.js'
-import type { LockRegisters } from './lock-registers.js'
-import { isValueRegisterName } from './lock.js'
-import { createRegisterWrite, type DiskWrite } from './stored-locks.js'
+import { assert } from '../base/assert.ts'
+import { NEVER, type Millis } from '../base/machine.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { majority, type LockVoters } from '../cluster/record/record.ts'
+import type { LockBodyByKind } from './lock-message.ts'
+import type { LockOutbox } from './lock-outbox.ts'
+import type { LockRegisters } from './lock-registers.ts'
+import { isValueRegisterName } from './lock.ts'
+import { createRegisterWrite, type DiskWrite } from './stored-locks.ts'
 
 /** This many lock registers fit in a frame even with the longest names and notes. */
 const MAX_REGISTERS_PER_PAGE = 1500

@@ -2,11 +2,11 @@
  * The disk format of a lock acceptor: one key for its status, one for each retained register, and
  * one for each host with a revoked session.
  */
-import { flag, decodeBytes, struct, varint, type Infer } from '../base/codec.js'
-import type { HostId } from '../gossip/identity.js'
-import { encodeOrThrow } from '../cluster/record/fields.js'
-import type { TransferredRegister } from './lock-message.js'
-import { mustRetain, LockValue, SessionId, estimateValueSize } from './lock.js'
+import { flag, decodeBytes, struct, varint, type Infer } from '../base/codec.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { encodeOrThrow } from '../cluster/record/fields.ts'
+import type { TransferredRegister } from './lock-message.ts'
+import { mustRetain, LockValue, SessionId, estimateValueSize } from './lock.ts'
 
 const STATUS_KEY = 'lock/voter'
 /** Followed by the name of a lock or value register. */

@@ -2,8 +2,8 @@
  * Timing of the lock protocol: session TTLs, the tolerated clock drift, and the backoff between
  * ballots.
  */
-import type { Millis } from '../base/machine.js'
-import { DEFAULT_LOCK_TTL_MS, WORK_STOP_MS } from '../cluster/lock-durations.js'
+import type { Millis } from '../base/machine.ts'
+import { DEFAULT_LOCK_TTL_MS, WORK_STOP_MS } from '../cluster/lock-durations.ts'
 
 /** After a recovery, new voters wait this long so that all earlier sessions have expired. */
 export const MAX_SESSION_TTL_MS: Millis = 60_000

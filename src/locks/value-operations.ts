@@ -1,9 +1,9 @@
 /** The state of an agent's pending reads and writes of value registers. */
-import { NEVER, type Millis } from '../base/machine.js'
-import type { HostId } from '../gossip/identity.js'
-import type { LockReply, LockBodyByKind } from './lock-message.js'
-import type { LockValue } from './lock.js'
-import { MAX_TRACKED_WRITERS, FREE_LOCK, isSameId, type RegisterChange } from './lock.js'
+import { NEVER, type Millis } from '../base/machine.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { LockReply, LockBodyByKind } from './lock-message.ts'
+import type { LockValue } from './lock.ts'
+import { MAX_TRACKED_WRITERS, FREE_LOCK, isSameId, type RegisterChange } from './lock.ts'
 
 type ReplyByKind<Kind extends LockReply['kind']> = Extract<LockReply, { readonly kind: Kind }>
 

@@ -2,14 +2,14 @@
  * An acceptor's handling of reads of value registers. A read gets only a durable value, because a
  * restart could undo any other. A long poll also waits until the value has changed.
  */
-import { assert } from '../base/assert.js'
-import type { Millis } from '../base/machine.js'
-import type { HostId } from '../gossip/identity.js'
-import type { LockBodyByKind } from './lock-message.js'
-import type { LockOutbox } from './lock-outbox.js'
-import type { LockRegisters } from './lock-registers.js'
-import type { LockValue } from './lock.js'
-import { isValueRegisterName } from './lock.js'
+import { assert } from '../base/assert.ts'
+import type { Millis } from '../base/machine.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { LockBodyByKind } from './lock-message.ts'
+import type { LockOutbox } from './lock-outbox.ts'
+import type { LockRegisters } from './lock-registers.ts'
+import type { LockValue } from './lock.ts'
+import { isValueRegisterName } from './lock.ts'
 
 /**
  * Maximum number of reads of one register that wait for the disk. Further reads get no reply and

@@ -20,17 +20,17 @@
  *   an ID, and the register lists the last write of every agent. An agent that finds its own ID
  *   there is done.
  */
-import { assert, assertDefined } from '../base/assert.js'
-import { NEVER, type Millis } from '../base/machine.js'
-import type { Random } from '../base/random.js'
-import type { HostId } from '../gossip/identity.js'
-import { isQuorum, majority, type LockVoters } from '../cluster/record/record.js'
-import type { ValueCommand } from './lock-event.js'
-import type { LockReply, LockRequest, LockBodyByKind, LockBody } from './lock-message.js'
-import type { LockOutbox } from './lock-outbox.js'
-import type { LockValue } from './lock.js'
-import { MAX_TRACKED_WRITERS, isValueRegisterName } from './lock.js'
-import { computeBallotBackoff } from './timing.js'
+import { assert, assertDefined } from '../base/assert.ts'
+import { NEVER, type Millis } from '../base/machine.ts'
+import type { Random } from '../base/random.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { isQuorum, majority, type LockVoters } from '../cluster/record/record.ts'
+import type { ValueCommand } from './lock-event.ts'
+import type { LockReply, LockRequest, LockBodyByKind, LockBody } from './lock-message.ts'
+import type { LockOutbox } from './lock-outbox.ts'
+import type { LockValue } from './lock.ts'
+import { MAX_TRACKED_WRITERS, isValueRegisterName } from './lock.ts'
+import { computeBallotBackoff } from './timing.ts'
 import {
   createRead,
   createWrite,
@@ -40,7 +40,7 @@ import {
   type PendingWrite,
   type ReadOptions,
   type WriteOptions,
-} from './value-operations.js'
+} from './value-operations.ts'
 
 /** Maximum number of reads and writes in flight on one agent. */
 const MAX_PENDING_OPERATIONS = 256

@@ -1,11 +1,11 @@
 /** An acceptor's queues of agents that wait for locks, and its notifications of free locks. */
-import { BoundedMap } from '../base/bounded-map.js'
-import { LinkedQueue } from '../base/linked-queue.js'
-import { NEVER, type Millis } from '../base/machine.js'
-import { utf8Length } from '../base/utf8.js'
-import type { HostId } from '../gossip/identity.js'
-import type { LockGrant } from './lock-message.js'
-import type { LockOutbox } from './lock-outbox.js'
+import { BoundedMap } from '../base/bounded-map.ts'
+import { LinkedQueue } from '../base/linked-queue.ts'
+import { NEVER, type Millis } from '../base/machine.ts'
+import { utf8Length } from '../base/utf8.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { LockGrant } from './lock-message.ts'
+import type { LockOutbox } from './lock-outbox.ts'
 
 interface Waiter {
   /** How often the agent was notified that the lock is free since its last request. */

@@ -1,8 +1,8 @@
 /** An acceptor's queues of agents that want to write a value register. */
-import { NEVER, type Millis } from '../base/machine.js'
-import type { HostId } from '../gossip/identity.js'
-import type { LockRequestByKind } from './lock-message.js'
-import type { Requester } from './lock-outbox.js'
+import { NEVER, type Millis } from '../base/machine.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { LockRequestByKind } from './lock-message.ts'
+import type { Requester } from './lock-outbox.ts'
 
 /** How long one writer has a value register to itself. A write takes only a few round trips. */
 const WRITER_TURN_MS: Millis = 1000

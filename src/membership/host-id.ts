@@ -2,9 +2,9 @@
  * Generates a gossip-only member's host ID and random generator. Neither is a secret, so they do not
  * come from `node:crypto`, which a member without a key never has to load.
  */
-import type { Address } from '../base/machine.js'
-import { Random } from '../base/random.js'
-import { hostIdFromWords, type HostId } from '../gossip/identity.js'
+import type { Address } from '../base/machine.ts'
+import { Random } from '../base/random.ts'
+import { hostIdFromWords, type HostId } from '../gossip/identity.ts'
 
 /**
  * Half of the ID depends on the address and the time. It is therefore unique even if `Math.random`

@@ -7,13 +7,13 @@
  * that one has failed or left. An application can therefore keep its peers by name or by address. If
  * both members respond to a ping, they really share the name, and both are listed.
  */
-import { NEVER, type Millis } from '../base/machine.js'
-import type { HostId, Identity } from '../gossip/identity.js'
-import type { Gossip } from '../gossip/gossip.js'
-import { isPresent } from '../gossip/precedence.js'
-import { decodeTags } from '../gossip/tags.js'
-import { isExpectedBack } from '../gossip/role.js'
-import type { MemberMetadata } from './metadata.js'
+import { NEVER, type Millis } from '../base/machine.ts'
+import type { HostId, Identity } from '../gossip/identity.ts'
+import type { Gossip } from '../gossip/gossip.ts'
+import { isPresent } from '../gossip/precedence.ts'
+import { decodeTags } from '../gossip/tags.ts'
+import { isExpectedBack } from '../gossip/role.ts'
+import type { MemberMetadata } from './metadata.ts'
 
 /** An immutable snapshot of one member, which may be a full agent. */
 export interface ClusterMember {

@@ -1,9 +1,9 @@
 /** The public interface of a gossip-only member. `running-membership.ts` implements it. */
 import type { EventEmitter } from 'node:events'
-import type { MembershipError } from './error.js'
-import type { ClusterMember } from './member-list.js'
-import type { MemberMetadata } from './metadata.js'
-import type { MembershipWarning } from './warnings.js'
+import type { MembershipError } from './error.ts'
+import type { ClusterMember } from './member-list.ts'
+import type { MemberMetadata } from './metadata.ts'
+import type { MembershipWarning } from './warnings.ts'
 
 /**
  * The events of a `Membership`, with their arguments. Member events are about other members only.

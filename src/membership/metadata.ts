@@ -1,12 +1,12 @@
 /** Translates a member's metadata object into updates of its gossiped tags. */
-import { describeValue } from '../base/describe-value.js'
-import { encodeUtf8 } from '../base/utf8.js'
-import { TAG_KEY_PATTERN, TAG_METADATA_PREFIX } from '../gossip/tags.js'
-import { MAX_METADATA_VALUE_BYTES } from '../gossip/wire/member-update.js'
-import { findMetadataEntry, metadataEntrySize, metadataSize } from '../gossip/wire/metadata-set.js'
-import type { MetadataEntry, MetadataSet } from '../gossip/wire/metadata-set.js'
-import { MembershipError } from './error.js'
-import { isPlainObject } from './plain-object.js'
+import { describeValue } from '../base/describe-value.ts'
+import { encodeUtf8 } from '../base/utf8.ts'
+import { TAG_KEY_PATTERN, TAG_METADATA_PREFIX } from '../gossip/tags.ts'
+import { MAX_METADATA_VALUE_BYTES } from '../gossip/wire/member-update.ts'
+import { findMetadataEntry, metadataEntrySize, metadataSize } from '../gossip/wire/metadata-set.ts'
+import type { MetadataEntry, MetadataSet } from '../gossip/wire/metadata-set.ts'
+import { MembershipError } from './error.ts'
+import { isPlainObject } from './plain-object.ts'
 
 /**
  * What a member publishes about itself. A key has 1 to 60 ASCII letters, digits, `_`, `.` or `-`. A

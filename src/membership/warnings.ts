@@ -1,5 +1,5 @@
 /** Turns the gossip events that point to a misconfiguration into warnings for the application. */
-import type { GossipEvent } from '../gossip/event.js'
+import type { GossipEvent } from '../gossip/event.ts'
 
 /** A problem that does not stop the member. */
 export interface MembershipWarning {

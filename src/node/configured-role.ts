@@ -1,4 +1,4 @@
-import type { MemberRole } from '../gossip/role.js'
+import type { MemberRole } from '../gossip/role.ts'
 
 /** The settings that give an agent its role. */
 export interface RoleSettings {

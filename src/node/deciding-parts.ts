@@ -7,13 +7,13 @@ import {
   LOAD_METADATA_KEY,
   REPAIR_METADATA_KEY,
   STREAMING_METADATA_KEY,
-} from '../base/metadata-keys.js'
-import type { DecidingPartReader } from '../gossip/dissemination/node-metadata.js'
-import { decodeLoad } from '../cluster/changes/wire/load-metadata.js'
-import { decodeStreamProgress } from '../cluster/changes/wire/streaming-metadata.js'
-import { listBlockedTargets } from '../reports/blocked-links.js'
-import { decodeFindings } from '../reports/findings-metadata.js'
-import { decodeRepairMetadata } from '../reports/repair-metadata.js'
+} from '../base/metadata-keys.ts'
+import type { DecidingPartReader } from '../gossip/dissemination/node-metadata.ts'
+import { decodeLoad } from '../cluster/changes/wire/load-metadata.ts'
+import { decodeStreamProgress } from '../cluster/changes/wire/streaming-metadata.ts'
+import { listBlockedTargets } from '../reports/blocked-links.ts'
+import { decodeFindings } from '../reports/findings-metadata.ts'
+import { decodeRepairMetadata } from '../reports/repair-metadata.ts'
 
 export class DecidingParts implements DecidingPartReader {
   read(key: string, value: Uint8Array): readonly string[] {

@@ -1,5 +1,5 @@
 /** What an ephemeral node carries over when it restarts under a new host ID. */
-import type { Address, Millis } from '../base/machine.js'
+import type { Address, Millis } from '../base/machine.ts'
 import {
   BOOTSTRAP_METADATA_KEY,
   BROKEN_LINKS_METADATA_KEY,
@@ -10,12 +10,12 @@ import {
   STORE_EPOCH_METADATA_KEY,
   STREAMED_METADATA_KEY,
   TOKENS_METADATA_KEY,
-} from '../base/metadata-keys.js'
-import type { Gossip } from '../gossip/gossip.js'
-import { hostIdFromWords } from '../gossip/identity.js'
-import { isReliedOn } from '../gossip/role.js'
-import { NO_RING_OR_LOCKS } from './restored-state.js'
-import type { NodeOptions } from './node-components.js'
+} from '../base/metadata-keys.ts'
+import type { Gossip } from '../gossip/gossip.ts'
+import { hostIdFromWords } from '../gossip/identity.ts'
+import { isReliedOn } from '../gossip/role.ts'
+import { NO_RING_OR_LOCKS } from './restored-state.ts'
+import type { NodeOptions } from './node-components.ts'
 
 /**
  * How many addresses a node carries over to a new identity, which equals gossip's limit on seeds.

@@ -4,8 +4,8 @@ import {
   restoreRing,
   type RestoredRing,
   type RingRestoreResult,
-} from '../cluster/changes/wire/durable-ring.js'
-import { EMPTY_LOCK_STATE, restoreLocks, type RestoredLocks } from '../locks/stored-locks.js'
+} from '../cluster/changes/wire/durable-ring.ts'
+import { EMPTY_LOCK_STATE, restoreLocks, type RestoredLocks } from '../locks/stored-locks.ts'
 
 export interface RestoredRingAndLocks extends RestoredRing {
   readonly locks: RestoredLocks

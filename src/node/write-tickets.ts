@@ -3,8 +3,8 @@
  * writes, and start again when an ephemeral node takes a new host ID. The host needs tickets that
  * are unique, so a ticket is `firstTicket + 3 * localTicket + the index of the component`.
  */
-import { at } from '../base/assert.js'
-import type { Effect, Ticket } from '../base/machine.js'
+import { at } from '../base/assert.ts'
+import type { Effect, Ticket } from '../base/machine.ts'
 
 const WRITE_SOURCES = ['gossip', 'ring', 'locks'] as const
 type WriteSource = (typeof WRITE_SOURCES)[number]

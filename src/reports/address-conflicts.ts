@@ -5,11 +5,11 @@
  * A shared address alone proves nothing, because a new node often takes over that of a dead one.
  * So one node must have shown a sign of life while the other was running.
  */
-import type { Address, WallMillis } from '../base/machine.js'
-import type { HostId } from '../gossip/identity.js'
-import { isLiveMember } from '../gossip/member-status.js'
-import type { Evidence, MemberView } from '../gossip/view.js'
-import { INCIDENT_WINDOW_MS } from './stability.js'
+import type { Address, WallMillis } from '../base/machine.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { isLiveMember } from '../gossip/member-status.ts'
+import type { Evidence, MemberView } from '../gossip/view.ts'
+import { INCIDENT_WINDOW_MS } from './stability.ts'
 
 export interface AddressConflict {
   readonly address: Address

@@ -6,20 +6,20 @@
  * not used directly: that is up to 10 % out of date, and lags behind a movement. Such errors change
  * only the weights of the keyspaces here. Keys that are larger than others do not show.
  */
-import { at } from '../base/assert.js'
-import type { HostId } from '../gossip/identity.js'
-import { findFullestNodes, getFairShares } from '../ring/imbalance.js'
-import { getOwnership } from '../ring/ownership.js'
-import { getPlacement } from '../ring/placement.js'
-import type { Ring } from '../ring/ring.js'
+import { at } from '../base/assert.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { findFullestNodes, getFairShares } from '../ring/imbalance.ts'
+import { getOwnership } from '../ring/ownership.ts'
+import { getPlacement } from '../ring/placement.ts'
+import type { Ring } from '../ring/ring.ts'
 import {
   estimateKeyspaceBytes,
   type KeyspaceBytes,
-} from '../cluster/changes/preview/keyspace-sizes.js'
-import type { MemberLoad } from '../cluster/changes/wire/load-metadata.js'
-import { getOwnershipPlacement } from '../cluster/plan/balanced-ownership.js'
-import { getTokenRing, listBalancedReplications } from '../cluster/plan/layout.js'
-import { getNodeName, type RingRecord } from '../cluster/record/record.js'
+} from '../cluster/changes/preview/keyspace-sizes.ts'
+import type { MemberLoad } from '../cluster/changes/wire/load-metadata.ts'
+import { getOwnershipPlacement } from '../cluster/plan/balanced-ownership.ts'
+import { getTokenRing, listBalancedReplications } from '../cluster/plan/layout.ts'
+import { getNodeName, type RingRecord } from '../cluster/record/record.ts'
 
 /**
  * A small embedded store measures keyspaces without its write buffer of 16 MiB. Below this mean load,

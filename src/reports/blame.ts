@@ -7,13 +7,13 @@
  * Demanding two accusers would not do. A group that is cut off has two, while a member that keeps
  * pausing often has only one.
  */
-import { getOrCompute } from '../base/cache.js'
-import { PHI_CRASH_PROOF } from '../gossip/accusation.js'
-import type { Gossip } from '../gossip/gossip.js'
-import type { HostId } from '../gossip/identity.js'
-import type { EvidenceLog } from '../gossip/table/evidence.js'
-import type { Evidence } from '../gossip/view.js'
-import { INCIDENT_WINDOW_MS } from './stability.js'
+import { getOrCompute } from '../base/cache.ts'
+import { PHI_CRASH_PROOF } from '../gossip/accusation.ts'
+import type { Gossip } from '../gossip/gossip.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { EvidenceLog } from '../gossip/table/evidence.ts'
+import type { Evidence } from '../gossip/view.ts'
+import { INCIDENT_WINDOW_MS } from './stability.ts'
 
 /** That one member did not respond to another, by their names. */
 interface Silence {

@@ -4,31 +4,31 @@
  * The stop check, `moves` and the doctor all ask here, so that none of them advises waiting for
  * something that only an operator can bring about.
  */
-import { createAdvice, manualStep, type AdvisedStep } from '../base/advice.js'
-import { formatList } from '../base/format-list.js'
-import { sortUnique } from '../base/sort-unique.js'
-import type { HostId } from '../gossip/identity.js'
-import type { GossipView, MemberView } from '../gossip/view.js'
+import { createAdvice, manualStep, type AdvisedStep } from '../base/advice.ts'
+import { formatList } from '../base/format-list.ts'
+import { sortUnique } from '../base/sort-unique.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { GossipView, MemberView } from '../gossip/view.ts'
 import {
   adviseStoreChange,
   getStoreKinds,
   listStreamProgress,
-} from '../cluster/changes/wire/streaming-metadata.js'
-import { getAffectedReplicas } from '../cluster/plan/affected-ranges.js'
-import { findRequiredAbsentNodes } from '../cluster/plan/barriers.js'
-import type { BlockedChange } from '../cluster/plan/planner-result.js'
-import { createCommandStep, NO_ABANDONED_NODES } from '../cluster/plan/step.js'
-import { describeAwaited } from '../cluster/plan/wait-reasons.js'
-import { toMoveId } from '../cluster/record/batch.js'
-import { getNodeName, type RingRecord } from '../cluster/record/record.js'
-import { getCommandLineName } from '../cluster/recovery-advice.js'
-import { adviseOnBlockedLink } from './blocked-links.js'
-import { findBuild } from './build-info.js'
-import { listDownMembers } from './cluster-description.js'
-import { withVerb } from './findings/definition.js'
-import { adviseStoreStart, describeDownStores } from './findings/store-findings.js'
-import type { RingView } from './ring-view.js'
-import { findDownStores } from './store-metadata.js'
+} from '../cluster/changes/wire/streaming-metadata.ts'
+import { getAffectedReplicas } from '../cluster/plan/affected-ranges.ts'
+import { findRequiredAbsentNodes } from '../cluster/plan/barriers.ts'
+import type { BlockedChange } from '../cluster/plan/planner-result.ts'
+import { createCommandStep, NO_ABANDONED_NODES } from '../cluster/plan/step.ts'
+import { describeAwaited } from '../cluster/plan/wait-reasons.ts'
+import { toMoveId } from '../cluster/record/batch.ts'
+import { getNodeName, type RingRecord } from '../cluster/record/record.ts'
+import { getCommandLineName } from '../cluster/recovery-advice.ts'
+import { adviseOnBlockedLink } from './blocked-links.ts'
+import { findBuild } from './build-info.ts'
+import { listDownMembers } from './cluster-description.ts'
+import { withVerb } from './findings/definition.ts'
+import { adviseStoreStart, describeDownStores } from './findings/store-findings.ts'
+import type { RingView } from './ring-view.ts'
+import { findDownStores } from './store-metadata.ts'
 
 /** Something that holds up a change until an operator acts. */
 export interface ChangeObstacle {

@@ -2,11 +2,11 @@
  * Relates the links that members report as `tcp.blocked` to the nodes that something waits for.
  * Waiting does not help such a node.
  */
-import { manualStep, type AdvisedStep } from '../base/advice.js'
-import type { HostId } from '../gossip/identity.js'
-import { isLiveMember } from '../gossip/member-status.js'
-import type { GossipView } from '../gossip/view.js'
-import { decodeMemberFindings } from './findings-metadata.js'
+import { manualStep, type AdvisedStep } from '../base/advice.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { isLiveMember } from '../gossip/member-status.ts'
+import type { GossipView } from '../gossip/view.ts'
+import { decodeMemberFindings } from './findings-metadata.ts'
 
 /** Returns the steps that open a blocked link from or to one of these nodes, if there is one. */
 export function adviseOnBlockedLink(

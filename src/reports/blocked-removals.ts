@@ -3,17 +3,17 @@
  * ranges has lost rows. The member may have the last copy of those rows, so streaming waits for it,
  * and repair waits for the movement. Only an operator can end that wait.
  */
-import type { AdvisedStep } from '../base/advice.js'
-import type { HostId } from '../gossip/identity.js'
-import { createCommandStep } from '../cluster/plan/step.js'
-import { formatNodeNames, type Move, type RingRecord } from '../cluster/record/record.js'
+import type { AdvisedStep } from '../base/advice.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { createCommandStep } from '../cluster/plan/step.ts'
+import { formatNodeNames, type Move, type RingRecord } from '../cluster/record/record.ts'
 import {
   buildRemoveCommand,
   getCommandLineName,
   listRestartSteps,
-} from '../cluster/recovery-advice.js'
-import { computeQuorumLoss } from './quorum-loss.js'
-import type { ReplicaState } from './replica-state.js'
+} from '../cluster/recovery-advice.ts'
+import { computeQuorumLoss } from './quorum-loss.ts'
+import type { ReplicaState } from './replica-state.ts'
 
 /** Returns the movements that wait for this reason. */
 export function findBlockedRemovals(

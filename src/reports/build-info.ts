@@ -1,7 +1,7 @@
 /** Reads and groups the builds that the members gossip. */
-import { BUILD_METADATA_KEY, findMetadataValue } from '../base/metadata-keys.js'
-import { decodeBuild, type BuildInfo } from '../cluster/changes/wire/build-metadata.js'
-import type { MemberView } from '../gossip/view.js'
+import { BUILD_METADATA_KEY, findMetadataValue } from '../base/metadata-keys.ts'
+import { decodeBuild, type BuildInfo } from '../cluster/changes/wire/build-metadata.ts'
+import type { MemberView } from '../gossip/view.ts'
 
 /** Returns null if the member has not gossiped its build. */
 export function findBuild({ facts }: Pick<MemberView, 'facts'>): BuildInfo | null {

@@ -5,19 +5,19 @@
  * A record's decision `done` only means that a movement has started. Success therefore needs the
  * records around its end, and is unknown once those are trimmed.
  */
-import { toNounPhrase } from '../base/change-labels.js'
-import { isRolledBackByVoters } from '../cluster/changes/requests/cancel-requests.js'
-import type { RingChange } from '../cluster/change-request.js'
-import { findJoinMove } from '../cluster/changes/preview/preview.js'
-import { FULFILLED_REASONS, isCarriedOutBy } from '../cluster/changes/requests/repeated-change.js'
-import { formatMoveLabel } from '../cluster/plan/stages.js'
-import { isSameMovement, repeatsMove } from '../cluster/plan/supersession.js'
-import { findMoveParts, listMoveParts, type MovePart } from '../cluster/record/batch.js'
-import { describeReasons, readDecisions, readReasons } from '../cluster/record/record-reasons.js'
-import type { PlanReason } from '../cluster/record/reason.js'
-import { findBannedNode, listNodeNames, type RingRecord } from '../cluster/record/record.js'
-import { getDepartureState } from './departure-state.js'
-import type { RingView } from './ring-view.js'
+import { toNounPhrase } from '../base/change-labels.ts'
+import { isRolledBackByVoters } from '../cluster/changes/requests/cancel-requests.ts'
+import type { RingChange } from '../cluster/change-request.ts'
+import { findJoinMove } from '../cluster/changes/preview/preview.ts'
+import { FULFILLED_REASONS, isCarriedOutBy } from '../cluster/changes/requests/repeated-change.ts'
+import { formatMoveLabel } from '../cluster/plan/stages.ts'
+import { isSameMovement, repeatsMove } from '../cluster/plan/supersession.ts'
+import { findMoveParts, listMoveParts, type MovePart } from '../cluster/record/batch.ts'
+import { describeReasons, readDecisions, readReasons } from '../cluster/record/record-reasons.ts'
+import type { PlanReason } from '../cluster/record/reason.ts'
+import { findBannedNode, listNodeNames, type RingRecord } from '../cluster/record/record.ts'
+import { getDepartureState } from './departure-state.ts'
+import type { RingView } from './ring-view.ts'
 
 /** The API returns this as JSON, so the field names and the states are frozen. */
 export interface ChangeState {

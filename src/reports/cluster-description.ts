@@ -2,32 +2,32 @@
  * The description of the cluster from which every view derives. Gossip provides liveness. The ring
  * record, once there is one, provides the members with their states, locations and tokens.
  */
-import type { StoreStatus } from '../base/store-status.js'
-import { withoutGossipOnly } from '../gossip/gossip-only.js'
-import type { HostId, Identity } from '../gossip/identity.js'
-import type { GossipView, Liveness, MemberView } from '../gossip/view.js'
-import { isApplicationHost } from '../gossip/role.js'
-import { tokenCountToWeight } from '../ring/weight.js'
-import { getMemberLoad } from '../cluster/changes/wire/load-metadata.js'
-import { getLastKnownAddress, lookUpInView } from '../cluster/record/member-address.js'
+import type { StoreStatus } from '../base/store-status.ts'
+import { withoutGossipOnly } from '../gossip/gossip-only.ts'
+import type { HostId, Identity } from '../gossip/identity.ts'
+import type { GossipView, Liveness, MemberView } from '../gossip/view.ts'
+import { isApplicationHost } from '../gossip/role.ts'
+import { tokenCountToWeight } from '../ring/weight.ts'
+import { getMemberLoad } from '../cluster/changes/wire/load-metadata.ts'
+import { getLastKnownAddress, lookUpInView } from '../cluster/record/member-address.ts'
 import {
   findBannedNode,
   findRingMember,
   getRingVoters,
   type RecordMember,
   type RingRecord,
-} from '../cluster/record/record.js'
-import { findBuild } from './build-info.js'
-import type { BuildInfo } from '../cluster/changes/wire/build-metadata.js'
-import { countNodes, type NodeCounts, type NodeState } from '../base/node-counts.js'
-import { findNonVotingMembers } from './quorum-loss.js'
-import { findImpairedReplicas } from './replica-state.js'
-import type { RingView } from './ring-view.js'
-import { listMemberServices, type ServiceInstance } from './service-metadata.js'
-import { findMemberStore } from './store-metadata.js'
-import { findUnknownMembers, isYetToJoin } from './unknown-members.js'
-import { isStandby } from '../cluster/changes/wire/standby-metadata.js'
-import { findRequestRate } from './request-rate.js'
+} from '../cluster/record/record.ts'
+import { findBuild } from './build-info.ts'
+import type { BuildInfo } from '../cluster/changes/wire/build-metadata.ts'
+import { countNodes, type NodeCounts, type NodeState } from '../base/node-counts.ts'
+import { findNonVotingMembers } from './quorum-loss.ts'
+import { findImpairedReplicas } from './replica-state.ts'
+import type { RingView } from './ring-view.ts'
+import { listMemberServices, type ServiceInstance } from './service-metadata.ts'
+import { findMemberStore } from './store-metadata.ts'
+import { findUnknownMembers, isYetToJoin } from './unknown-members.ts'
+import { isStandby } from '../cluster/changes/wire/standby-metadata.ts'
+import { findRequestRate } from './request-rate.ts'
 
 /** One agent or ring member. The API returns these fields as JSON. */
 export interface NodeDescription {

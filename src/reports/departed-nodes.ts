@@ -1,5 +1,5 @@
 /** Resolves a reference to a node that may have left the ring. */
-import { findMatchingNodes, type NodeIdentifiers } from '../gossip/member-status.js'
+import { findMatchingNodes, type NodeIdentifiers } from '../gossip/member-status.ts'
 
 /**
  * Returns all nodes that a reference may mean. Unlike elsewhere, a present node does not hide a

@@ -2,18 +2,18 @@
  * The part of the resolver (`change-state.ts`) that judges a departure by its node's ban. It serves
  * requests that found the node gone already, and repeated commands.
  */
-import { memoize } from '../base/cache.js'
+import { memoize } from '../base/cache.ts'
 import {
   CONFIRMING_BANS,
   confirmsDeparture,
   type DepartureKind,
-} from '../cluster/changes/requests/departures.js'
-import { listMoveParts } from '../cluster/record/batch.js'
-import { readReasons } from '../cluster/record/record-reasons.js'
-import { describeReason } from '../cluster/record/reason-text.js'
-import { findRingMember, type BannedNode, type RingRecord } from '../cluster/record/record.js'
-import type { HostId } from '../gossip/identity.js'
-import type { RingView } from './ring-view.js'
+} from '../cluster/changes/requests/departures.ts'
+import { listMoveParts } from '../cluster/record/batch.ts'
+import { readReasons } from '../cluster/record/record-reasons.ts'
+import { describeReason } from '../cluster/record/reason-text.ts'
+import { findRingMember, type BannedNode, type RingRecord } from '../cluster/record/record.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { RingView } from './ring-view.ts'
 
 type History = RingView['history']
 

@@ -3,9 +3,9 @@
  * mode followed by the ID and fingerprint of each key, starting with the key used for encryption.
  * The keys themselves are never published. An agent without a key publishes `off`, or nothing.
  */
-import { ENCRYPTION_METADATA_KEY, findMetadataValue } from '../base/metadata-keys.js'
-import { readUtf8 } from '../base/utf8.js'
-import type { MetadataEntryView } from '../gossip/view.js'
+import { ENCRYPTION_METADATA_KEY, findMetadataValue } from '../base/metadata-keys.ts'
+import { readUtf8 } from '../base/utf8.ts'
+import type { MetadataEntryView } from '../gossip/view.ts'
 
 /** A key ID takes one byte in a message. */
 export const MAX_KEY_ID = 255

@@ -3,17 +3,17 @@
  * rendered here from the declarations in `findings/`. Scripts and alerts depend on the codes, so a
  * code is never renamed and never changes its meaning.
  */
-import { createAdvice, describeSteps, type Advice, type AdvisedStep } from '../base/advice.js'
-import { msg, type StructuredMessage, type MessageText } from '../base/message.js'
-import type { HostId } from '../gossip/identity.js'
-import { DATA_FINDINGS } from './findings/data-findings.js'
-import type { FindingDefinition } from './findings/definition.js'
-import { LOCK_FINDINGS } from './findings/lock-findings.js'
-import { NETWORK_FINDINGS } from './findings/network-findings.js'
-import { NODE_FINDINGS } from './findings/node-findings.js'
-import { RING_FINDINGS } from './findings/ring-findings.js'
-import { SECURITY_FINDINGS } from './findings/security-findings.js'
-import { STORE_FINDINGS } from './findings/store-findings.js'
+import { createAdvice, describeSteps, type Advice, type AdvisedStep } from '../base/advice.ts'
+import { msg, type StructuredMessage, type MessageText } from '../base/message.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { DATA_FINDINGS } from './findings/data-findings.ts'
+import type { FindingDefinition } from './findings/definition.ts'
+import { LOCK_FINDINGS } from './findings/lock-findings.ts'
+import { NETWORK_FINDINGS } from './findings/network-findings.ts'
+import { NODE_FINDINGS } from './findings/node-findings.ts'
+import { RING_FINDINGS } from './findings/ring-findings.ts'
+import { SECURITY_FINDINGS } from './findings/security-findings.ts'
+import { STORE_FINDINGS } from './findings/store-findings.ts'
 
 const DECLARED_FINDINGS = {
   ...NODE_FINDINGS,

@@ -2,10 +2,10 @@
  * What gossip has told one agent about the pending requests. It is the evidence for the steps of a
  * ring change that precede the vote. No decision depends on it.
  */
-import { formatChangeLabel, type ChangeRequest } from '../cluster/change-request.js'
-import { decodeRingState, hashRequestIds } from '../cluster/changes/wire/ring-metadata.js'
-import { findNamedNode, getRingVoters, type RingRecord } from '../cluster/record/record.js'
-import type { HostId } from '../gossip/identity.js'
+import { formatChangeLabel, type ChangeRequest } from '../cluster/change-request.ts'
+import { decodeRingState, hashRequestIds } from '../cluster/changes/wire/ring-metadata.ts'
+import { findNamedNode, getRingVoters, type RingRecord } from '../cluster/record/record.ts'
+import type { HostId } from '../gossip/identity.ts'
 
 /** Returns what a member gossips under `RING_METADATA_KEY`, unless it is down. */
 type RingMetadataLookup = (hostId: HostId) => Uint8Array | null | undefined

@@ -4,16 +4,16 @@
  * metadata see the same ring. A node that is down keeps its tokens in it; a node that left or was
  * removed has none.
  */
-import { TOKENS_METADATA_KEY } from '../base/metadata-keys.js'
-import type { HostId } from '../gossip/identity.js'
-import type { GossipView, MemberView } from '../gossip/view.js'
-import { ownsTokens } from '../gossip/role.js'
-import type { TokenAssignment } from '../ring/member.js'
-import { MAX_RING_MEMBERS, Ring } from '../ring/ring.js'
-import { MAX_RING_TOKENS } from '../ring/sorted-tokens.js'
-import { getTokenRing } from '../cluster/plan/layout.js'
-import type { EncodedRecord } from '../cluster/record/record-codec.js'
-import { decodeInitialTokens } from '../cluster/initial-tokens.js'
+import { TOKENS_METADATA_KEY } from '../base/metadata-keys.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { GossipView, MemberView } from '../gossip/view.ts'
+import { ownsTokens } from '../gossip/role.ts'
+import type { TokenAssignment } from '../ring/member.ts'
+import { MAX_RING_MEMBERS, Ring } from '../ring/ring.ts'
+import { MAX_RING_TOKENS } from '../ring/sorted-tokens.ts'
+import { getTokenRing } from '../cluster/plan/layout.ts'
+import type { EncodedRecord } from '../cluster/record/record-codec.ts'
+import { decodeInitialTokens } from '../cluster/initial-tokens.ts'
 
 export interface KnownRing {
   /** The record that defines the ring, or undefined while the ring is provisional. */

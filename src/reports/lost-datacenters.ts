@@ -1,13 +1,13 @@
 /** Recognizes datacenters in which every member is down, and advises on them as a whole. */
-import type { AdvisedStep } from '../base/advice.js'
-import { compareNatural } from '../base/natural-order.js'
-import type { HostId } from '../gossip/identity.js'
-import type { RecordMember, RingRecord } from '../cluster/record/record.js'
+import type { AdvisedStep } from '../base/advice.ts'
+import { compareNatural } from '../base/natural-order.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { RecordMember, RingRecord } from '../cluster/record/record.ts'
 import {
   getCommandLineName,
   listRestartSteps,
   type QuorumLoss,
-} from '../cluster/recovery-advice.js'
+} from '../cluster/recovery-advice.ts'
 
 export interface DownDatacenter {
   readonly dc: string

@@ -3,8 +3,8 @@
  * writes, and any agent can merge these metadata entries. The entry of a coordinator that is down
  * or stopped still counts; that of one that left the ring or lost its disk does not.
  */
-import type { WallMillis } from '../base/machine.js'
-import { MISSED_WRITES_METADATA_KEY, findMetadataValue } from '../base/metadata-keys.js'
+import type { WallMillis } from '../base/machine.ts'
+import { MISSED_WRITES_METADATA_KEY, findMetadataValue } from '../base/metadata-keys.ts'
 import {
   roundedVarint,
   decodePrefix,
@@ -12,11 +12,11 @@ import {
   truncatedList,
   struct,
   type Infer,
-} from '../base/codec.js'
-import type { HostId } from '../gossip/identity.js'
-import type { GossipView } from '../gossip/view.js'
-import { hostId } from '../cluster/record/fields.js'
-import { findRingMember, type RingRecord } from '../cluster/record/record.js'
+} from '../base/codec.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { GossipView } from '../gossip/view.ts'
+import { hostId } from '../cluster/record/fields.ts'
+import { findRingMember, type RingRecord } from '../cluster/record/record.ts'
 
 /**
  * The writes to one keyspace that one replica may have missed. Times are epoch milliseconds. The

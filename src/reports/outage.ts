@@ -5,13 +5,13 @@
  * An advice step's `do` is its action ('mend' is a manual fix), and `when` is the condition under
  * which it applies. See `AdvisedStep`.
  */
-import { isLiveMember } from '../gossip/member-status.js'
-import { manualStep, type AdvisedStep } from '../base/advice.js'
-import { formatList } from '../base/format-list.js'
-import { command, msg } from '../base/message.js'
-import type { HostId } from '../gossip/identity.js'
-import type { GossipView, MemberView } from '../gossip/view.js'
-import { getLastKnownAddress, lookUpInView } from '../cluster/record/member-address.js'
+import { isLiveMember } from '../gossip/member-status.ts'
+import { manualStep, type AdvisedStep } from '../base/advice.ts'
+import { formatList } from '../base/format-list.ts'
+import { command, msg } from '../base/message.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { GossipView, MemberView } from '../gossip/view.ts'
+import { getLastKnownAddress, lookUpInView } from '../cluster/record/member-address.ts'
 import {
   majority,
   findRingMember,
@@ -19,33 +19,33 @@ import {
   type Move,
   type RecordMember,
   type RingRecord,
-} from '../cluster/record/record.js'
+} from '../cluster/record/record.ts'
 import {
   findReplacementName,
   listRecoverySteps,
   type QuorumLoss,
-} from '../cluster/recovery-advice.js'
-import { adviseOnBlockedRemoval, findBlockedRemovals } from './blocked-removals.js'
-import { findAbsentMembers } from './cluster-description.js'
+} from '../cluster/recovery-advice.ts'
+import { adviseOnBlockedRemoval, findBlockedRemovals } from './blocked-removals.ts'
+import { findAbsentMembers } from './cluster-description.ts'
 import {
   areKeyringsIncompatible,
   findEncryptionState,
   hasLoopbackKey,
-} from './encryption-metadata.js'
-import { hasReported, decodeMemberFindings, getMismatchedAddresses } from './findings-metadata.js'
+} from './encryption-metadata.ts'
+import { hasReported, decodeMemberFindings, getMismatchedAddresses } from './findings-metadata.ts'
 import {
   countAvailableVoters,
   computeQuorumLoss,
   adviseReplacement,
   type ImpairedMembers,
-} from './quorum-loss.js'
-import { findHostsInOtherRings } from './no-ring.js'
-import { REPLICA_RULES, type ReplicaState } from './replica-state.js'
-import type { RingView } from './ring-view.js'
-import { addStandbySteps } from './standby-advice.js'
-import { addClusterFlags } from './start-flags.js'
-import { adviseRestartOrReplace, findQueuedReplacement } from './restart-advice.js'
-import { findUnknownMembers } from './unknown-members.js'
+} from './quorum-loss.ts'
+import { findHostsInOtherRings } from './no-ring.ts'
+import { REPLICA_RULES, type ReplicaState } from './replica-state.ts'
+import type { RingView } from './ring-view.ts'
+import { addStandbySteps } from './standby-advice.ts'
+import { addClusterFlags } from './start-flags.ts'
+import { adviseRestartOrReplace, findQueuedReplacement } from './restart-advice.ts'
+import { findUnknownMembers } from './unknown-members.ts'
 
 export interface Outage extends ImpairedMembers {
   /** Members that are down, including those that this agent has not seen since it started. */

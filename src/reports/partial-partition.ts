@@ -2,16 +2,16 @@
  * Assembles the broken links that members publish (`gossip/probes/broken-links.ts`) into a picture
  * of a partial partition, for the doctor and for the check whether a node can stop.
  */
-import type { Address } from '../base/machine.js'
-import { BROKEN_LINKS_METADATA_KEY, findMetadataValue } from '../base/metadata-keys.js'
-import { compareNatural } from '../base/natural-order.js'
-import { withoutGossipOnly } from '../gossip/gossip-only.js'
-import { computeInstanceId, type HostId } from '../gossip/identity.js'
-import { findInternalAddressUsedBy } from '../gossip/internal-address.js'
-import { isLiveMember } from '../gossip/member-status.js'
-import { decodeBrokenLinks } from '../gossip/probes/broken-links.js'
-import type { GossipView, MemberView } from '../gossip/view.js'
-import { createFinding, type Finding } from './finding.js'
+import type { Address } from '../base/machine.ts'
+import { BROKEN_LINKS_METADATA_KEY, findMetadataValue } from '../base/metadata-keys.ts'
+import { compareNatural } from '../base/natural-order.ts'
+import { withoutGossipOnly } from '../gossip/gossip-only.ts'
+import { computeInstanceId, type HostId } from '../gossip/identity.ts'
+import { findInternalAddressUsedBy } from '../gossip/internal-address.ts'
+import { isLiveMember } from '../gossip/member-status.ts'
+import { decodeBrokenLinks } from '../gossip/probes/broken-links.ts'
+import type { GossipView, MemberView } from '../gossip/view.ts'
+import { createFinding, type Finding } from './finding.ts'
 
 const MAX_LISTED_RELAYS = 3
 const MAX_REPORTED_LINKS = 16

@@ -3,11 +3,11 @@
  * other node would not reach a majority of counted members without it. Relayed requests do not
  * count, because ring changes, locks and streaming use only direct links.
  */
-import { getOrCompute } from '../base/cache.js'
-import type { HostId } from '../gossip/identity.js'
-import { majority } from '../cluster/record/record.js'
-import type { Availability } from './availability.js'
-import type { QuorumGroup, QuorumPurpose } from './quorums.js'
+import { getOrCompute } from '../base/cache.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { majority } from '../cluster/record/record.ts'
+import type { Availability } from './availability.ts'
+import type { QuorumGroup, QuorumPurpose } from './quorums.ts'
 
 /** Nodes that cannot reach the same members, and so see the same quorums. */
 interface Viewpoint {

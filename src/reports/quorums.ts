@@ -2,12 +2,12 @@
  * Lists every group of members of which the cluster needs a majority: the replicas of each range
  * before and after a movement, the ring voters and the lock voters.
  */
-import { at } from '../base/assert.js'
-import type { HostId } from '../gossip/identity.js'
-import { getPlacement, type Placement } from '../ring/placement.js'
-import { getAffectedReplicas } from '../cluster/plan/affected-ranges.js'
-import { getTokenRing } from '../cluster/plan/layout.js'
-import { getRingVoters, type Move, type RingRecord } from '../cluster/record/record.js'
+import { at } from '../base/assert.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { getPlacement, type Placement } from '../ring/placement.ts'
+import { getAffectedReplicas } from '../cluster/plan/affected-ranges.ts'
+import { getTokenRing } from '../cluster/plan/layout.ts'
+import { getRingVoters, type Move, type RingRecord } from '../cluster/record/record.ts'
 
 /** What a member does in a quorum: it serves rows, votes on ring changes, or votes on locks. */
 export const QUORUM_ROLES = ['replica', 'ringVoter', 'lockVoter'] as const

@@ -1,21 +1,21 @@
 /** The response to `GET /v1/ranges`: every range of a keyspace with its replicas, primary first. */
-import type { HostId } from '../gossip/identity.js'
-import type { GossipView } from '../gossip/view.js'
-import { describeReplication } from '../ring/replication.js'
-import { formatToken } from '../ring/token.js'
-import { findKeyspaceLabel, getKeyspacePlacement, type Keyspace } from '../cluster/keyspace.js'
-import type { EncodedRecord } from '../cluster/record/record-codec.js'
+import type { HostId } from '../gossip/identity.ts'
+import type { GossipView } from '../gossip/view.ts'
+import { describeReplication } from '../ring/replication.ts'
+import { formatToken } from '../ring/token.ts'
+import { findKeyspaceLabel, getKeyspacePlacement, type Keyspace } from '../cluster/keyspace.ts'
+import type { EncodedRecord } from '../cluster/record/record-codec.ts'
 import {
   type ReplicaReportHeader,
   toEndpoint,
   listRecordsUpTo,
   findWriteReplicas,
   type Endpoint,
-} from './endpoints.js'
-import { resolveKnownRing } from './known-ring.js'
-import { listNodesMissingTokens } from './ring-status.js'
-import { computeServedRanges, type ServedRange } from './served-ranges.js'
-import { listNodeStatuses } from './cluster-description.js'
+} from './endpoints.ts'
+import { resolveKnownRing } from './known-ring.ts'
+import { listNodesMissingTokens } from './ring-status.ts'
+import { computeServedRanges, type ServedRange } from './served-ranges.ts'
+import { listNodeStatuses } from './cluster-description.ts'
 
 export interface KeyspaceRanges extends ReplicaReportHeader {
   /** All nodes that are replicas of a range, sorted by host ID. */

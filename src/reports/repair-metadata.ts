@@ -3,7 +3,7 @@
  * consistent, and for which members it stores hints. It lets any agent show the repair status of
  * the whole cluster.
  */
-import { memoize } from '../base/cache.js'
+import { memoize } from '../base/cache.ts'
 import {
   mapCodec,
   decodePrefix,
@@ -14,10 +14,10 @@ import {
   roundedVarint,
   type Codec,
   type Infer,
-} from '../base/codec.js'
-import type { Millis } from '../base/machine.js'
-import { hostId } from '../cluster/record/fields.js'
-import type { RepairProgress } from './repair-progress.js'
+} from '../base/codec.ts'
+import type { Millis } from '../base/machine.ts'
+import { hostId } from '../cluster/record/fields.ts'
+import type { RepairProgress } from './repair-progress.ts'
 
 // Every member stores this entry for every node, so its lists are short. Items beyond the limits
 // are omitted.

@@ -4,9 +4,9 @@
  *
  * The field names are part of the public API, so they cannot be renamed.
  */
-import type { WallMillis } from '../base/machine.js'
-import type { HostId } from '../gossip/identity.js'
-import type { Range } from '../ring/range.js'
+import type { WallMillis } from '../base/machine.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { Range } from '../ring/range.ts'
 
 export interface RepairProgress {
   /** The keyspace's label in the ring record. */

@@ -1,8 +1,8 @@
 /** The rows per second that a node reads or writes as a replica, as it gossips them. */
-import { decodePrefix, encodeToBytes, roundedVarint } from '../base/codec.js'
-import { findMetadataValue, REQUEST_RATE_METADATA_KEY } from '../base/metadata-keys.js'
-import { isLiveMember } from '../gossip/member-status.js'
-import type { MemberView } from '../gossip/view.js'
+import { decodePrefix, encodeToBytes, roundedVarint } from '../base/codec.ts'
+import { findMetadataValue, REQUEST_RATE_METADATA_KEY } from '../base/metadata-keys.ts'
+import { isLiveMember } from '../gossip/member-status.ts'
+import type { MemberView } from '../gossip/view.ts'
 
 export function encodeRequestRate(rate: number): Uint8Array {
   return encodeToBytes(roundedVarint, rate, 8)

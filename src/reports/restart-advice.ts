@@ -1,18 +1,18 @@
 /** Advises on members that are down, including those whose host now runs a different node. */
-import { isLiveMember } from '../gossip/member-status.js'
-import type { AdvisedStep } from '../base/advice.js'
-import { splitAddress } from '../base/address.js'
-import { formatList } from '../base/format-list.js'
-import type { HostId } from '../gossip/identity.js'
-import type { MemberView } from '../gossip/view.js'
-import { getLastKnownAddress, lookUpInView } from '../cluster/record/member-address.js'
+import { isLiveMember } from '../gossip/member-status.ts'
+import type { AdvisedStep } from '../base/advice.ts'
+import { splitAddress } from '../base/address.ts'
+import { formatList } from '../base/format-list.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { MemberView } from '../gossip/view.ts'
+import { getLastKnownAddress, lookUpInView } from '../cluster/record/member-address.ts'
 import {
   majority,
   findRingMember,
   getRingVoters,
   type RecordMember,
   type RingRecord,
-} from '../cluster/record/record.js'
+} from '../cluster/record/record.ts'
 import {
   getCommandLineName,
   findReplacementName,
@@ -22,11 +22,11 @@ import {
   listRecoverySteps,
   listStepsToAbandonJoin,
   type QuorumLoss,
-} from '../cluster/recovery-advice.js'
-import { decodeMemberFindings } from './findings-metadata.js'
-import { countAvailableVoters, findNonVotingMembers } from './quorum-loss.js'
-import { adviseOnDownDatacenters, findDownDatacenters } from './lost-datacenters.js'
-import type { RingView } from './ring-view.js'
+} from '../cluster/recovery-advice.ts'
+import { decodeMemberFindings } from './findings-metadata.ts'
+import { countAvailableVoters, findNonVotingMembers } from './quorum-loss.ts'
+import { adviseOnDownDatacenters, findDownDatacenters } from './lost-datacenters.ts'
+import type { RingView } from './ring-view.ts'
 
 export function adviseRestartOrReplace(
   record: RingRecord,

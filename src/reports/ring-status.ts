@@ -2,17 +2,17 @@
  * The response to `GET /v1/ring`: every node with its tokens and ownership, which is enough for an
  * application to build the same ring.
  */
-import type { GossipView } from '../gossip/view.js'
-import { describeReplication } from '../ring/replication.js'
-import { formatToken } from '../ring/token.js'
-import type { HostId } from '../gossip/identity.js'
-import type { Keyspace } from '../cluster/keyspace.js'
-import type { OwnershipBasis } from '../cluster/plan/balanced-ownership.js'
-import { describeNodes, type NodeStatus } from './status.js'
-import type { Waiting } from './waiting.js'
-import { resolveKnownRing, type KnownRing } from './known-ring.js'
-import type { EncodedRecord } from '../cluster/record/record-codec.js'
-import { getClusterId } from '../cluster/record/record.js'
+import type { GossipView } from '../gossip/view.ts'
+import { describeReplication } from '../ring/replication.ts'
+import { formatToken } from '../ring/token.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { Keyspace } from '../cluster/keyspace.ts'
+import type { OwnershipBasis } from '../cluster/plan/balanced-ownership.ts'
+import { describeNodes, type NodeStatus } from './status.ts'
+import type { Waiting } from './waiting.ts'
+import { resolveKnownRing, type KnownRing } from './known-ring.ts'
+import type { EncodedRecord } from '../cluster/record/record-codec.ts'
+import { getClusterId } from '../cluster/record/record.ts'
 
 /** Which node owns which tokens. */
 export interface RingStatus {

@@ -4,28 +4,28 @@
  *
  * `Node.ringView()` returns this view, so its field names are public.
  */
-import type { WallMillis } from '../base/machine.js'
-import type { HostId } from '../gossip/identity.js'
-import type { WallTime } from '../gossip/table/wall-time.js'
-import type { RingConsensus } from '../cluster/changes/ring-consensus.js'
-import type { ForeignRing } from '../cluster/changes/paxos/foreign-rings.js'
-import type { EndedRequest, RefusedRequest } from '../cluster/changes/requests/request-history.js'
-import type { RequestStatus } from '../cluster/changes/requests/requests.js'
-import type { ChangeRequest } from '../cluster/change-request.js'
-import type { Peers } from '../cluster/changes/state/peers.js'
-import type { BlockedChange } from '../cluster/plan/planner-result.js'
-import type { OperationRejection } from '../cluster/plan/step.js'
-import type { EncodedRecord } from '../cluster/record/record-codec.js'
-import type { RecordDigest } from '../cluster/record/digest.js'
-import type { RecordMember, RingRecord } from '../cluster/record/record.js'
+import type { WallMillis } from '../base/machine.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { WallTime } from '../gossip/table/wall-time.ts'
+import type { RingConsensus } from '../cluster/changes/ring-consensus.ts'
+import type { ForeignRing } from '../cluster/changes/paxos/foreign-rings.ts'
+import type { EndedRequest, RefusedRequest } from '../cluster/changes/requests/request-history.ts'
+import type { RequestStatus } from '../cluster/changes/requests/requests.ts'
+import type { ChangeRequest } from '../cluster/change-request.ts'
+import type { Peers } from '../cluster/changes/state/peers.ts'
+import type { BlockedChange } from '../cluster/plan/planner-result.ts'
+import type { OperationRejection } from '../cluster/plan/step.ts'
+import type { EncodedRecord } from '../cluster/record/record-codec.ts'
+import type { RecordDigest } from '../cluster/record/digest.ts'
+import type { RecordMember, RingRecord } from '../cluster/record/record.ts'
 import type {
   UnconfirmedRecord,
   CleanupPermission,
   UnsupportedLevel,
   PendingStream,
-} from '../cluster/ring-event.js'
-import type { BootstrapProgress } from './findings/ring-findings.js'
-import type { BootstrapFact } from '../cluster/bootstrap-verdict.js'
+} from '../cluster/ring-event.ts'
+import type { BootstrapProgress } from './findings/ring-findings.ts'
+import type { BootstrapFact } from '../cluster/bootstrap-verdict.ts'
 
 export interface RingView {
   /** The current ring record, with the nodes' current names. Null until there is one. */

@@ -2,19 +2,19 @@
  * The write and read replicas of each range at one epoch, and since when they apply. Users who run
  * an external store route its requests by these while ranges move.
  */
-import { assertDefined, at } from '../base/assert.js'
-import type { HostId } from '../gossip/identity.js'
-import { describeReplication } from '../ring/replication.js'
-import type { Ring } from '../ring/ring.js'
-import { compareTokens, formatToken, type Token } from '../ring/token.js'
-import { replicationAfter } from '../cluster/plan/layout.js'
+import { assertDefined, at } from '../base/assert.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { describeReplication } from '../ring/replication.ts'
+import type { Ring } from '../ring/ring.ts'
+import { compareTokens, formatToken, type Token } from '../ring/token.ts'
+import { replicationAfter } from '../cluster/plan/layout.ts'
 import {
   getReplicaPlan,
   getKeyspaceRings,
   isSameReplicaPlan,
   type ReplicaPlan,
-} from '../cluster/plan/replica-plan.js'
-import { getKeyspaceLabel, type RingRecord } from '../cluster/record/record.js'
+} from '../cluster/plan/replica-plan.ts'
+import { getKeyspaceLabel, type RingRecord } from '../cluster/record/record.ts'
 
 export interface ReplicaSets {
   /**

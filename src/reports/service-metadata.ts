@@ -13,7 +13,7 @@ import {
   SERVICES_METADATA_KEY,
   UNHEALTHY_SERVICES_METADATA_KEY,
   findMetadataValue,
-} from '../base/metadata-keys.js'
+} from '../base/metadata-keys.ts'
 import {
   choice,
   decodePrefix,
@@ -29,16 +29,16 @@ import {
   textTruncatedToBytes,
   truncatedList,
   u16,
-} from '../base/codec.js'
-import { splitAddress } from '../base/address.js'
-import { Writer } from '../base/bytes.js'
-import type { Codec, Infer } from '../base/codec.js'
-import type { Millis } from '../base/machine.js'
-import { utf8Length } from '../base/utf8.js'
-import type { HostId } from '../gossip/identity.js'
-import type { GossipView, MemberView } from '../gossip/view.js'
-import { MAX_METADATA_VALUE_BYTES } from '../gossip/wire/member-update.js'
-import { markAgentText, type TextSource } from './check-output.js'
+} from '../base/codec.ts'
+import { splitAddress } from '../base/address.ts'
+import { Writer } from '../base/bytes.ts'
+import type { Codec, Infer } from '../base/codec.ts'
+import type { Millis } from '../base/machine.ts'
+import { utf8Length } from '../base/utf8.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { GossipView, MemberView } from '../gossip/view.ts'
+import { MAX_METADATA_VALUE_BYTES } from '../gossip/wire/member-update.ts'
+import { markAgentText, type TextSource } from './check-output.ts'
 
 /**
  * Delay between announcing that services are draining and letting them stop. Traefik, the slowest

@@ -5,10 +5,10 @@
  *
  * A silence counts only if the member is to blame for it (`blame.ts`). A node never judges itself.
  */
-import { at } from '../base/assert.js'
-import type { Millis, WallMillis } from '../base/machine.js'
-import { MAX_EVIDENCE_ENTRIES } from '../gossip/table/evidence.js'
-import type { Evidence } from '../gossip/view.js'
+import { at } from '../base/assert.ts'
+import type { Millis, WallMillis } from '../base/machine.ts'
+import { MAX_EVIDENCE_ENTRIES } from '../gossip/table/evidence.ts'
+import type { Evidence } from '../gossip/view.ts'
 
 /** Incidents are counted over five minutes, as the texts of the findings state. */
 export const INCIDENT_WINDOW_MS: Millis = 300_000

@@ -2,18 +2,18 @@
  * Completes advice with the flags that a new agent needs to join this particular cluster, which the
  * ring record alone does not provide.
  */
-import { getMemberStatus } from '../gossip/member-status.js'
-import { formatSteps, type AdvisedStep } from '../base/advice.js'
-import { isLoopback, splitAddress } from '../base/address.js'
-import type { Address } from '../base/machine.js'
-import { withoutGossipOnly } from '../gossip/gossip-only.js'
-import { DEFAULT_CLUSTER_NAME } from '../gossip/identity.js'
-import type { GossipView } from '../gossip/view.js'
-import { getStoreKinds } from '../cluster/changes/wire/streaming-metadata.js'
-import type { BannedNode } from '../cluster/record/record.js'
-import { listRejoinAsNewNodeSteps, describeBan } from '../cluster/recovery-advice.js'
-import { hasReported } from './findings-metadata.js'
-import { findEncryptionState, hasKeyring, reportsNoKey } from './encryption-metadata.js'
+import { getMemberStatus } from '../gossip/member-status.ts'
+import { formatSteps, type AdvisedStep } from '../base/advice.ts'
+import { isLoopback, splitAddress } from '../base/address.ts'
+import type { Address } from '../base/machine.ts'
+import { withoutGossipOnly } from '../gossip/gossip-only.ts'
+import { DEFAULT_CLUSTER_NAME } from '../gossip/identity.ts'
+import type { GossipView } from '../gossip/view.ts'
+import { getStoreKinds } from '../cluster/changes/wire/streaming-metadata.ts'
+import type { BannedNode } from '../cluster/record/record.ts'
+import { listRejoinAsNewNodeSteps, describeBan } from '../cluster/recovery-advice.ts'
+import { hasReported } from './findings-metadata.ts'
+import { findEncryptionState, hasKeyring, reportsNoKey } from './encryption-metadata.ts'
 
 /** More than one seed is advised, because a seed may be down when the new agent starts. */
 const MAX_ADVISED_SEEDS = 3

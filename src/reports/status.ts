@@ -1,18 +1,18 @@
 /** The response to `GET /v1/status`: the nodes with their ownership, and what they wait for. */
-import { withoutGossipOnly } from '../gossip/gossip-only.js'
-import type { HostId } from '../gossip/identity.js'
-import { decodeTags } from '../gossip/tags.js'
-import type { GossipView, MemberView } from '../gossip/view.js'
-import { getPlacement } from '../ring/placement.js'
+import { withoutGossipOnly } from '../gossip/gossip-only.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { decodeTags } from '../gossip/tags.ts'
+import type { GossipView, MemberView } from '../gossip/view.ts'
+import { getPlacement } from '../ring/placement.ts'
 import {
   describeReplication,
   simpleStrategy,
   withoutZeroFactors,
   type Replication,
-} from '../ring/replication.js'
-import type { Ring } from '../ring/ring.js'
-import { getRebalanceThreshold, parseClusterSettings } from '../cluster/cluster-settings.js'
-import { getKeyspacePlacement, type Keyspace } from '../cluster/keyspace.js'
+} from '../ring/replication.ts'
+import type { Ring } from '../ring/ring.ts'
+import { getRebalanceThreshold, parseClusterSettings } from '../cluster/cluster-settings.ts'
+import { getKeyspacePlacement, type Keyspace } from '../cluster/keyspace.ts'
 import {
   getBalancedFairShares,
   getBalancedOwnership,
@@ -20,24 +20,24 @@ import {
   getMemberFairShares,
   getReplicaShares,
   type OwnershipBasis,
-} from '../cluster/plan/balanced-ownership.js'
+} from '../cluster/plan/balanced-ownership.ts'
 import {
   findBalanceKeyspace,
   listBalancedReplications,
   listReplications,
-} from '../cluster/plan/layout.js'
-import { isLiveMember } from '../gossip/member-status.js'
-import type { BalanceReport } from './balance.js'
-import { findBuild } from './build-info.js'
+} from '../cluster/plan/layout.ts'
+import { isLiveMember } from '../gossip/member-status.ts'
+import type { BalanceReport } from './balance.ts'
+import { findBuild } from './build-info.ts'
 import {
   listApplicationHosts,
   listNodeStatuses,
   type NodeDescription,
-} from './cluster-description.js'
-import { hasReported } from './findings-metadata.js'
-import { resolveKnownRing, type KnownRing } from './known-ring.js'
-import type { RingView } from './ring-view.js'
-import { isYetToJoin } from './unknown-members.js'
+} from './cluster-description.ts'
+import { hasReported } from './findings-metadata.ts'
+import { resolveKnownRing, type KnownRing } from './known-ring.ts'
+import type { RingView } from './ring-view.ts'
+import { isYetToJoin } from './unknown-members.ts'
 import {
   listUnknownMembers,
   listJoiningNodes,
@@ -45,7 +45,7 @@ import {
   listChangesInFlight,
   toAwaitedAction,
   type Waiting,
-} from './waiting.js'
+} from './waiting.ts'
 
 /** One node as `murmur status` shows it. */
 export interface NodeStatus extends NodeDescription {

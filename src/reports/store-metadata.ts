@@ -6,22 +6,22 @@ import {
   struct,
   textTruncatedToBytes,
   truncatedList,
-} from '../base/codec.js'
+} from '../base/codec.ts'
 import {
   EXTERNAL_STORE_METADATA_KEY,
   findMetadataValue,
   STORE_STATUS_METADATA_KEY,
-} from '../base/metadata-keys.js'
-import type { HostId } from '../gossip/identity.js'
-import { isLiveMember } from '../gossip/member-status.js'
-import type { GossipView, MemberView } from '../gossip/view.js'
+} from '../base/metadata-keys.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { isLiveMember } from '../gossip/member-status.ts'
+import type { GossipView, MemberView } from '../gossip/view.ts'
 import {
   isStoreDown,
   redactStoreAddress,
   STORE_STATES,
   type StoreStatus,
-} from '../base/store-status.js'
-import { hostId as hostIdCodec } from '../cluster/record/fields.js'
+} from '../base/store-status.ts'
+import { hostId as hostIdCodec } from '../cluster/record/fields.ts'
 
 const MAX_ADDRESS_BYTES = 255
 const MAX_ENTRY_BYTES = 512

@@ -1,9 +1,9 @@
 /** The sizes of the keyspaces on disk, by node and in total, as the nodes gossip them. */
-import { compareNatural } from '../base/natural-order.js'
-import { getMemberLoads, hashKeyspace } from '../cluster/changes/wire/load-metadata.js'
-import type { RingRecord } from '../cluster/record/record.js'
-import type { HostId } from '../gossip/identity.js'
-import type { MemberView } from '../gossip/view.js'
+import { compareNatural } from '../base/natural-order.ts'
+import { getMemberLoads, hashKeyspace } from '../cluster/changes/wire/load-metadata.ts'
+import type { RingRecord } from '../cluster/record/record.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { MemberView } from '../gossip/view.ts'
 
 type Members = readonly Pick<MemberView, 'hostId' | 'name' | 'facts'>[]
 

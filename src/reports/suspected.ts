@@ -4,15 +4,15 @@
  * a TCP connection to the member's advertised address failed, or the member itself reports long
  * process pauses.
  */
-import { findInternalAddressUsedBy } from '../gossip/internal-address.js'
-import { isLiveMember } from '../gossip/member-status.js'
-import type { WallMillis } from '../base/machine.js'
-import type { HostId } from '../gossip/identity.js'
-import type { Evidence, GossipView, MemberView } from '../gossip/view.js'
-import { findAddressConflicts } from './address-conflicts.js'
-import { createFinding, type Finding } from './finding.js'
-import { decodeMemberFindings } from './findings-metadata.js'
-import { findInstability, MIN_INCIDENTS } from './stability.js'
+import { findInternalAddressUsedBy } from '../gossip/internal-address.ts'
+import { isLiveMember } from '../gossip/member-status.ts'
+import type { WallMillis } from '../base/machine.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { Evidence, GossipView, MemberView } from '../gossip/view.ts'
+import { findAddressConflicts } from './address-conflicts.ts'
+import { createFinding, type Finding } from './finding.ts'
+import { decodeMemberFindings } from './findings-metadata.ts'
+import { findInstability, MIN_INCIDENTS } from './stability.ts'
 
 /** The result of a test TCP connection to a member's advertised address. */
 export type ConnectTestResult = 'open' | 'refused' | 'silent'

@@ -2,13 +2,13 @@
  * What an agent cannot tell yet while it searches for its peers after its start. No report calls an
  * unknown member down or well, and no quorum counts on it.
  */
-import type { HostId } from '../gossip/identity.js'
-import { isLiveMember } from '../gossip/member-status.js'
-import type { GossipView } from '../gossip/view.js'
-import type { RingRecord } from '../cluster/record/record.js'
-import { findNonVotingMembers } from './quorum-loss.js'
-import { findImpairedReplicas } from './replica-state.js'
-import type { RingView } from './ring-view.js'
+import type { HostId } from '../gossip/identity.ts'
+import { isLiveMember } from '../gossip/member-status.ts'
+import type { GossipView } from '../gossip/view.ts'
+import type { RingRecord } from '../cluster/record/record.ts'
+import { findNonVotingMembers } from './quorum-loss.ts'
+import { findImpairedReplicas } from './replica-state.ts'
+import type { RingView } from './ring-view.ts'
 
 /** Finds the ring members that this agent has not heard from, and is still searching for. */
 export function findUnknownMembers(

@@ -1,18 +1,18 @@
 /** Explains why `expect` is not met: agents are missing, or run with another value of it. */
-import { formatList } from '../base/format-list.js'
-import { joinMessages, msg, setting, type MessageText } from '../base/message.js'
+import { formatList } from '../base/format-list.ts'
+import { joinMessages, msg, setting, type MessageText } from '../base/message.ts'
 import {
   BOOTSTRAP_METADATA_KEY,
   EPHEMERAL_METADATA_KEY,
   findMetadataValue,
   STANDBY_METADATA_KEY,
-} from '../base/metadata-keys.js'
-import { formatCount } from '../base/quantity.js'
-import { decodeBootstrapOffer } from '../cluster/changes/wire/ring-metadata.js'
-import { isLiveMember } from '../gossip/member-status.js'
-import type { MemberView } from '../gossip/view.js'
-import { ownsTokens } from '../gossip/role.js'
-import type { BootstrapProgress, ExpectSetting } from './findings/ring-findings.js'
+} from '../base/metadata-keys.ts'
+import { formatCount } from '../base/quantity.ts'
+import { decodeBootstrapOffer } from '../cluster/changes/wire/ring-metadata.ts'
+import { isLiveMember } from '../gossip/member-status.ts'
+import type { MemberView } from '../gossip/view.ts'
+import { ownsTokens } from '../gossip/role.ts'
+import type { BootstrapProgress, ExpectSetting } from './findings/ring-findings.ts'
 
 /** Returns the agents that could be initial members, but do not count because their `expect` differs. */
 export function findOtherExpect(members: readonly MemberView[], expected: number): ExpectSetting[] {

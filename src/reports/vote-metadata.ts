@@ -11,19 +11,19 @@ import {
   u32,
   varint,
   type Infer,
-} from '../base/codec.js'
-import { findMetadataValue, VOTES_METADATA_KEY } from '../base/metadata-keys.js'
-import type { MemberView } from '../gossip/view.js'
-import { createAutoRebalanceRequest } from '../cluster/changes/rules/auto-rebalance.js'
-import { usesMemberGroups } from '../cluster/changes/state/member-groups.js'
-import { parseClusterSettings } from '../cluster/cluster-settings.js'
-import type { RecordDigest } from '../cluster/record/digest.js'
-import { hostId } from '../cluster/record/fields.js'
-import type { EncodedRecord } from '../cluster/record/record-codec.js'
-import { describeReasons } from '../cluster/record/record-reasons.js'
-import { getNodeName, getRingVoters, type RingRecord } from '../cluster/record/record.js'
-import type { RingEvent } from '../cluster/ring-event.js'
-import type { KnownRequests } from './known-requests.js'
+} from '../base/codec.ts'
+import { findMetadataValue, VOTES_METADATA_KEY } from '../base/metadata-keys.ts'
+import type { MemberView } from '../gossip/view.ts'
+import { createAutoRebalanceRequest } from '../cluster/changes/rules/auto-rebalance.ts'
+import { usesMemberGroups } from '../cluster/changes/state/member-groups.ts'
+import { parseClusterSettings } from '../cluster/cluster-settings.ts'
+import type { RecordDigest } from '../cluster/record/digest.ts'
+import { hostId } from '../cluster/record/fields.ts'
+import type { EncodedRecord } from '../cluster/record/record-codec.ts'
+import { describeReasons } from '../cluster/record/record-reasons.ts'
+import { getNodeName, getRingVoters, type RingRecord } from '../cluster/record/record.ts'
+import type { RingEvent } from '../cluster/ring-event.ts'
+import type { KnownRequests } from './known-requests.ts'
 
 /** A range movement takes three epochs, or four if it changes the lock voters. */
 export const REPORTED_EPOCHS = 4

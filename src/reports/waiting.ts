@@ -1,24 +1,24 @@
 /**
  * Lists the nodes that a pending change is waiting for, with reasons that an operator can act on.
  */
-import { formatCount } from '../base/quantity.js'
-import { compareNatural } from '../base/natural-order.js'
-import { toNounPhrase } from '../base/change-labels.js'
-import type { HostId } from '../gossip/identity.js'
-import type { GossipView } from '../gossip/view.js'
-import { formatChangeLabel } from '../cluster/change-request.js'
-import { formatMoveLabel } from '../cluster/plan/stages.js'
-import type { EncodedRecord } from '../cluster/record/record-codec.js'
+import { formatCount } from '../base/quantity.ts'
+import { compareNatural } from '../base/natural-order.ts'
+import { toNounPhrase } from '../base/change-labels.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { GossipView } from '../gossip/view.ts'
+import { formatChangeLabel } from '../cluster/change-request.ts'
+import { formatMoveLabel } from '../cluster/plan/stages.ts'
+import type { EncodedRecord } from '../cluster/record/record-codec.ts'
 import {
   findBannedNode,
   findRingMember,
   getNodeName,
   type RingRecord,
-} from '../cluster/record/record.js'
-import type { RingView } from './ring-view.js'
-import { listBlockedChanges } from './blocked-changes.js'
-import { findUnknownMembers, isYetToJoin } from './unknown-members.js'
-import { isStandby } from '../cluster/changes/wire/standby-metadata.js'
+} from '../cluster/record/record.ts'
+import type { RingView } from './ring-view.ts'
+import { listBlockedChanges } from './blocked-changes.ts'
+import { findUnknownMembers, isYetToJoin } from './unknown-members.ts'
+import { isStandby } from '../cluster/changes/wire/standby-metadata.ts'
 
 /** A node that a change waits for. */
 export interface Waiting {

@@ -7,18 +7,18 @@
  * If other nodes leave in the same movement, the tokens are allocated for the ring that remains, and
  * the joining nodes first inherit those that become free (see `inherit.ts`).
  */
-import { assertDefined } from '../base/assert.js'
-import { allocateTokens, resolveCollisions, type TokenRequest } from './allocate.js'
-import { completeTokens, inheritTokens, type InheritanceRules } from './inherit.js'
-import { withoutTokens, type TokenAssignment } from './member.js'
-import type { AllocationRules } from './rack-mixing.js'
-import type { Replication } from './replication.js'
-import { Ring } from './ring.js'
-import { collectOtherRackTokens } from './other-rack-tokens.js'
-import { createGapWindow, TokenPlacer } from './token-placer.js'
-import { compareTokens, type Token } from './token.js'
-import { findBalancingDomains, type BalancingDomain } from './balancing-domain.js'
-import { createZone } from './zone.js'
+import { assertDefined } from '../base/assert.ts'
+import { allocateTokens, resolveCollisions, type TokenRequest } from './allocate.ts'
+import { completeTokens, inheritTokens, type InheritanceRules } from './inherit.ts'
+import { withoutTokens, type TokenAssignment } from './member.ts'
+import type { AllocationRules } from './rack-mixing.ts'
+import type { Replication } from './replication.ts'
+import { Ring } from './ring.ts'
+import { collectOtherRackTokens } from './other-rack-tokens.ts'
+import { createGapWindow, TokenPlacer } from './token-placer.ts'
+import { compareTokens, type Token } from './token.ts'
+import { findBalancingDomains, type BalancingDomain } from './balancing-domain.ts'
+import { createZone } from './zone.ts'
 
 /**
  * A batch of this many nodes, or a ring that ends with this many tokens, is cheap enough that each

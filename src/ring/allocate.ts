@@ -10,14 +10,14 @@
  * A gap is the range between two adjacent tokens. A balancing domain is a datacenter or rack that
  * is balanced independently, and a zone is a mutable copy of its tokens (see `zone.ts`).
  */
-import { getOrCompute } from '../base/cache.js'
-import { assert, assertDefined } from '../base/assert.js'
-import { Random } from '../base/random.js'
-import { withoutTokens, getWeight, type TokenAssignment, type Member } from './member.js'
-import type { Replication } from './replication.js'
-import { getEffectiveLocation } from './placement.js'
-import { Ring } from './ring.js'
-import { spreadTokensEvenly, type InitialMember } from './spread.js'
+import { getOrCompute } from '../base/cache.ts'
+import { assert, assertDefined } from '../base/assert.ts'
+import { Random } from '../base/random.ts'
+import { withoutTokens, getWeight, type TokenAssignment, type Member } from './member.ts'
+import type { Replication } from './replication.ts'
+import { getEffectiveLocation } from './placement.ts'
+import { Ring } from './ring.ts'
+import { spreadTokensEvenly, type InitialMember } from './spread.ts'
 import {
   compareTokens,
   MIN_TOKEN,
@@ -26,14 +26,14 @@ import {
   offsetToken,
   tokenMapKey,
   type Token,
-} from './token.js'
-import { TokenPlacer, createGapWindow } from './token-placer.js'
-import { collectOtherRackTokens, type OtherRackTokens } from './other-rack-tokens.js'
-import { getBalancingFactor, findBalancingDomains } from './balancing-domain.js'
-import { MixingPlacer } from './mixing-placer.js'
-import { DEFAULT_ALLOCATION_RULES, needsRackMixing, type AllocationRules } from './rack-mixing.js'
-import { DEFAULT_TOKENS } from './weight.js'
-import { createZone, type Zone } from './zone.js'
+} from './token.ts'
+import { TokenPlacer, createGapWindow } from './token-placer.ts'
+import { collectOtherRackTokens, type OtherRackTokens } from './other-rack-tokens.ts'
+import { getBalancingFactor, findBalancingDomains } from './balancing-domain.ts'
+import { MixingPlacer } from './mixing-placer.ts'
+import { DEFAULT_ALLOCATION_RULES, needsRackMixing, type AllocationRules } from './rack-mixing.ts'
+import { DEFAULT_TOKENS } from './weight.ts'
+import { createZone, type Zone } from './zone.ts'
 
 /** With this many tokens, ownership evens out almost regardless of their individual positions. */
 const QUICK_MODE_MIN_TOKENS = 64

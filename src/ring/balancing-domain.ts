@@ -1,8 +1,8 @@
 /** Balancing domains: the datacenters or racks that can be balanced independently. */
-import type { Member } from './member.js'
-import { getEffectiveLocation } from './placement.js'
-import type { Replication } from './replication.js'
-import type { Ring } from './ring.js'
+import type { Member } from './member.ts'
+import { getEffectiveLocation } from './placement.ts'
+import type { Replication } from './replication.ts'
+import type { Ring } from './ring.ts'
 
 export interface BalancingDomain {
   readonly dc: string

@@ -9,7 +9,7 @@
  * Voters compare plans that depend on these values, so the order of floating-point operations must
  * not change.
  */
-import { getWeight, type Member } from './member.js'
+import { getWeight, type Member } from './member.ts'
 
 type Shares = Map<Member, number>
 

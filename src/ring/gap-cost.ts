@@ -12,8 +12,8 @@
  * The change is a quadratic function of `width`, so its minimum has a closed form. All releases
  * must compute bit-identical tokens, so the order of floating-point operations must not change.
  */
-import { at } from '../base/assert.js'
-import { createGapEffect, NO_NODE, type Zone } from './zone.js'
+import { at } from '../base/assert.ts'
+import { createGapEffect, NO_NODE, type Zone } from './zone.ts'
 
 export class GapCost {
   private readonly zone: Zone

@@ -1,7 +1,7 @@
 /** Consistent hashing for members that agree on a member list, but on no history of joins. */
-import { DEFAULT_RACK } from './member.js'
-import { Ring } from './ring.js'
-import { tokenOf } from './token.js'
+import { DEFAULT_RACK } from './member.ts'
+import { Ring } from './ring.ts'
+import { tokenOf } from './token.ts'
 
 /**
  * A member's share of the keys then has a standard deviation of about 9%. Changing this number or

@@ -2,12 +2,12 @@
  * The measure of balance: a node's ownership, including replicas, divided by its fair share (see
  * `fair-share.ts`). The imbalance of a datacenter or a ring is that of its fullest node.
  */
-import { at } from '../base/assert.js'
-import { memoize } from '../base/cache.js'
-import { computeFairShares } from './fair-share.js'
-import type { Member } from './member.js'
-import { getOwnership } from './ownership.js'
-import { getEffectiveLocation, type Placement } from './placement.js'
+import { at } from '../base/assert.ts'
+import { memoize } from '../base/cache.ts'
+import { computeFairShares } from './fair-share.ts'
+import type { Member } from './member.ts'
+import { getOwnership } from './ownership.ts'
+import { getEffectiveLocation, type Placement } from './placement.ts'
 
 /** The node of a datacenter that exceeds its fair share most. `dc` is '' for SimpleStrategy. */
 export interface FullestNode {

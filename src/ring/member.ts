@@ -1,5 +1,5 @@
 /** Ring members and their token assignments. */
-import type { Token } from './token.js'
+import type { Token } from './token.ts'
 
 /** The default rack, as in Cassandra. */
 export const DEFAULT_RACK = 'rack1'

@@ -6,13 +6,13 @@
  *
  * Voters compare the resulting tokens, so the order of floating-point operations must not change.
  */
-import { at } from '../base/assert.js'
-import { computeFairShares } from './fair-share.js'
-import { GapCost } from './gap-cost.js'
-import { NextJoinCost } from './next-join-cost.js'
-import { clampToGap, type Candidate } from './token-placer.js'
-import { offsetToken, type Token } from './token.js'
-import { createGapEffect, type Zone } from './zone.js'
+import { at } from '../base/assert.ts'
+import { computeFairShares } from './fair-share.ts'
+import { GapCost } from './gap-cost.ts'
+import { NextJoinCost } from './next-join-cost.ts'
+import { clampToGap, type Candidate } from './token-placer.ts'
+import { offsetToken, type Token } from './token.ts'
+import { createGapEffect, type Zone } from './zone.ts'
 
 /** The weights of uneven gaps and of the next join, relative to uneven ownership. */
 const GAP_EVENNESS_WEIGHT = 0.005

@@ -8,9 +8,9 @@
  * The zone must have more racks than replicas. Voters compare the resulting tokens, so the order of
  * floating-point operations must not change.
  */
-import { at } from '../base/assert.js'
-import { computeFairShares } from './fair-share.js'
-import type { Zone } from './zone.js'
+import { at } from '../base/assert.ts'
+import { computeFairShares } from './fair-share.ts'
+import type { Zone } from './zone.ts'
 
 /** A node may keep this multiple of its fair share at no cost. */
 const TOLERATED_IMBALANCE = 1.02

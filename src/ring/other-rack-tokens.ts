@@ -1,8 +1,8 @@
 /** Keeps the tokens of different racks apart. */
-import { at } from '../base/assert.js'
-import type { Ring } from './ring.js'
-import { MIN_TOKEN, fractionBetween } from './token.js'
-import type { BalancingDomain } from './balancing-domain.js'
+import { at } from '../base/assert.ts'
+import type { Ring } from './ring.ts'
+import { MIN_TOKEN, fractionBetween } from './token.ts'
+import type { BalancingDomain } from './balancing-domain.ts'
 
 /**
  * The tokens of the other racks in a datacenter. Each rack is balanced independently, but a token

@@ -1,8 +1,8 @@
 /** Computes the fraction of the ring that each member owns, and statistics for each rack. */
-import { memoize } from '../base/cache.js'
-import { at } from '../base/assert.js'
-import { getWeight, type Member } from './member.js'
-import { getEffectiveLocation, type Placement } from './placement.js'
+import { memoize } from '../base/cache.ts'
+import { at } from '../base/assert.ts'
+import { getWeight, type Member } from './member.ts'
+import { getEffectiveLocation, type Placement } from './placement.ts'
 
 export interface Ownership {
   /** For each member, the fraction of the ring for which it is the primary replica. Sums to 1. */

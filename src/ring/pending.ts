@@ -7,13 +7,13 @@
  * org.apache.cassandra.locator.TokenMetadata.calculatePendingRanges; CASSANDRA-14802 for
  * replacements.
  */
-import { at } from '../base/assert.js'
-import type { Member } from './member.js'
-import { Placement } from './placement.js'
-import { rangeContains, type Range } from './range.js'
-import { applyPendingChange, type PendingChange, type Ring } from './ring.js'
-import { distinctTokens, tokenMapKey, type Token } from './token.js'
-import { computeTransfers } from './transfer.js'
+import { at } from '../base/assert.ts'
+import type { Member } from './member.ts'
+import { Placement } from './placement.ts'
+import { rangeContains, type Range } from './range.ts'
+import { applyPendingChange, type PendingChange, type Ring } from './ring.ts'
+import { distinctTokens, tokenMapKey, type Token } from './token.ts'
+import { computeTransfers } from './transfer.ts'
 
 export interface MemberPendingRanges {
   readonly member: Member

@@ -5,31 +5,31 @@
  * The result types are public, so their field names are frozen. A `share` is a fraction of the
  * ring.
  */
-import { at } from '../base/assert.js'
-import type { Member } from './member.js'
-import { getImbalance } from './imbalance.js'
-import { getOwnership } from './ownership.js'
-import { Placement } from './placement.js'
-import { DEFAULT_ALLOCATION_RULES, type AllocationRules } from './rack-mixing.js'
-import { rangeFraction, type Range } from './range.js'
-import { needsRefill, getRemainingReplicas } from './refill.js'
-import { Ring } from './ring.js'
-import type { Topology } from './topology.js'
+import { at } from '../base/assert.ts'
+import type { Member } from './member.ts'
+import { getImbalance } from './imbalance.ts'
+import { getOwnership } from './ownership.ts'
+import { Placement } from './placement.ts'
+import { DEFAULT_ALLOCATION_RULES, type AllocationRules } from './rack-mixing.ts'
+import { rangeFraction, type Range } from './range.ts'
+import { needsRefill, getRemainingReplicas } from './refill.ts'
+import { Ring } from './ring.ts'
+import type { Topology } from './topology.ts'
 import {
   diffPlacements,
   totalTransferFraction,
   computeTransfers,
   type Transfer,
-} from './transfer.js'
-import type { StreamTask } from './streaming-work.js'
-import { reusedNameWarning, findPlacementWarnings, type PlacementWarning } from './warnings.js'
+} from './transfer.ts'
+import type { StreamTask } from './streaming-work.ts'
+import { reusedNameWarning, findPlacementWarnings, type PlacementWarning } from './warnings.ts'
 import {
   applyChange,
   createOfflinePlanner,
   type TokenPlanner,
   type TopologyState,
   type WhatIf,
-} from './what-if.js'
+} from './what-if.ts'
 
 export interface NodePlan {
   readonly member: Member

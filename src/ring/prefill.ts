@@ -3,10 +3,10 @@
  * a datacenter. If such a range has several new replicas there, one fetches the rows over the link
  * and the others copy them from it. That first copy is called a prefill.
  */
-import type { Member } from './member.js'
-import type { Placement } from './placement.js'
-import type { Range } from './range.js'
-import { diffPlacements } from './transfer.js'
+import type { Member } from './member.ts'
+import type { Placement } from './placement.ts'
+import type { Range } from './range.ts'
+import { diffPlacements } from './transfer.ts'
 
 export interface ImportedRange {
   readonly range: Range

@@ -2,7 +2,7 @@
  * Token ranges, written (left, right] as in Cassandra. A range wraps around the ring if left >=
  * right.
  */
-import { compareTokens, formatToken, fractionBetween, type Token } from './token.js'
+import { compareTokens, formatToken, fractionBetween, type Token } from './token.ts'
 
 export interface Range {
   readonly left: Token

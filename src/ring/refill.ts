@@ -4,10 +4,10 @@
  * and a quorum of the smaller set may no longer see the write. So the remaining replicas first
  * stream from enough old replicas to intersect every old quorum.
  */
-import type { Member } from './member.js'
-import type { Placement } from './placement.js'
-import { rangeFraction, type Range } from './range.js'
-import type { RangeDifference, ReplicaChange } from './transfer.js'
+import type { Member } from './member.ts'
+import type { Placement } from './placement.ts'
+import { rangeFraction, type Range } from './range.ts'
+import type { RangeDifference, ReplicaChange } from './transfer.ts'
 
 export interface Refill {
   readonly range: Range

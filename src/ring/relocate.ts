@@ -6,9 +6,9 @@
  * A zone is a mutable copy of the tokens of one datacenter or rack (see `zone.ts`). A token's gap
  * is the range that ends at it, and a node's load is the fraction of the ring that it stores.
  */
-import { at } from '../base/assert.js'
-import { offsetToken } from './token.js'
-import { VACANT_REPLICA, createGapEffect, type GapEffect, type Zone } from './zone.js'
+import { at } from '../base/assert.ts'
+import { offsetToken } from './token.ts'
+import { VACANT_REPLICA, createGapEffect, type GapEffect, type Zone } from './zone.ts'
 
 /**
  * How much data may be streamed per unit of excess removed. Passing the data through an

@@ -3,7 +3,7 @@
  * evenly, so an index on their leading bits narrows a search to one or two candidates. Binary
  * search handles the rest.
  */
-import { at } from '../base/assert.js'
+import { at } from '../base/assert.ts'
 
 export interface SortedTokens {
   /** Upper halves, signed, ascending. */

@@ -5,11 +5,11 @@
  * much faster than calling `allocateTokens` for each node. Racks that need mixing take their turns
  * in a varying order (see `rack-mixing.ts`).
  */
-import { at } from '../base/assert.js'
-import type { Random } from '../base/random.js'
-import { withoutTokens, type TokenAssignment, type Member } from './member.js'
-import { needsRackMixing, type AllocationRules } from './rack-mixing.js'
-import { MIN_TOKEN, offsetToken, type Token } from './token.js'
+import { at } from '../base/assert.ts'
+import type { Random } from '../base/random.ts'
+import { withoutTokens, type TokenAssignment, type Member } from './member.ts'
+import { needsRackMixing, type AllocationRules } from './rack-mixing.ts'
+import { MIN_TOKEN, offsetToken, type Token } from './token.ts'
 
 export interface InitialMember {
   readonly member: Member

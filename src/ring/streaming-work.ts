@@ -1,6 +1,6 @@
 /** How much the busiest node streams in a movement, from which its duration is predicted. */
-import type { Member } from './member.js'
-import type { Transfer } from './transfer.js'
+import type { Member } from './member.ts'
+import type { Transfer } from './transfer.ts'
 
 export type StreamTask = Pick<Transfer, 'source' | 'others' | 'target' | 'share'>
 

@@ -2,9 +2,9 @@
  * Draws the ring in a terminal. The token space is divided into columns, and each node's row shows
  * how much of each column it owns.
  */
-import { at } from '../base/assert.js'
-import type { Ring } from './ring.js'
-import { MIN_TOKEN, fractionBetween } from './token.js'
+import { at } from '../base/assert.ts'
+import type { Ring } from './ring.ts'
+import { MIN_TOKEN, fractionBetween } from './token.ts'
 
 const BLOCK_CHARACTERS = ' ▁▂▃▄▅▆▇█'
 

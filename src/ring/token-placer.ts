@@ -8,11 +8,11 @@
  * is the range that ends at it, and a node's load is the fraction of the ring that it stores.
  * `gap-cost.ts` derives how a token changes the cost.
  */
-import { at } from '../base/assert.js'
-import { GapCost } from './gap-cost.js'
-import type { OtherRackTokens } from './other-rack-tokens.js'
-import { MIN_TOKEN, fractionBetween, offsetToken, type Token } from './token.js'
-import { createGapEffect, type Zone } from './zone.js'
+import { at } from '../base/assert.ts'
+import { GapCost } from './gap-cost.ts'
+import type { OtherRackTokens } from './other-rack-tokens.ts'
+import { MIN_TOKEN, fractionBetween, offsetToken, type Token } from './token.ts'
+import { createGapEffect, type Zone } from './zone.ts'
 
 /**
  * A new token leaves at least this fraction of the gap on each side, so that no gap becomes too

@@ -7,8 +7,8 @@
  * A zone is a mutable copy of the tokens of one datacenter or rack (see `zone.ts`). A token's gap
  * is the range that ends at it, and a node's load is the fraction of the ring that it stores.
  */
-import { at, assertDefined } from '../base/assert.js'
-import type { Zone } from './zone.js'
+import { at, assertDefined } from '../base/assert.ts'
+import type { Zone } from './zone.ts'
 
 /**
  * A range never shrinks below this fraction of its width, so that its token can slide again later.

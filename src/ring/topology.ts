@@ -2,14 +2,14 @@
  * Validates a topology file, which lists nodes with their tokens and the replication. All problems
  * are reported at once. A node that has a count instead of a list gets its tokens allocated.
  */
-import { findClosestName } from '../base/closest-name.js'
-import { truncateText } from '../base/escape-text.js'
-import { allocateTokensForAll } from './allocate.js'
-import { DEFAULT_RACK, type TokenAssignment } from './member.js'
-import { LATEST_ALLOCATION_RULES } from './rack-mixing.js'
-import { parseFactor, parseReplication, type Replication, type Strategy } from './replication.js'
-import { MAX_RING_MEMBERS, Ring } from './ring.js'
-import { formatToken, parseToken, type Token } from './token.js'
+import { findClosestName } from '../base/closest-name.ts'
+import { truncateText } from '../base/escape-text.ts'
+import { allocateTokensForAll } from './allocate.ts'
+import { DEFAULT_RACK, type TokenAssignment } from './member.ts'
+import { LATEST_ALLOCATION_RULES } from './rack-mixing.ts'
+import { parseFactor, parseReplication, type Replication, type Strategy } from './replication.ts'
+import { MAX_RING_MEMBERS, Ring } from './ring.ts'
+import { formatToken, parseToken, type Token } from './token.ts'
 
 export interface Topology {
   readonly strategy: Strategy

@@ -3,11 +3,11 @@
  * each. The source is the replica being replaced. With any other source, a later quorum could miss
  * an acknowledged write (CASSANDRA-2434).
  */
-import type { Member } from './member.js'
-import { getEffectiveLocation, type Placement } from './placement.js'
-import { rangeFraction, type Range } from './range.js'
-import type { Ring } from './ring.js'
-import { compareTokens, sameToken, type Token } from './token.js'
+import type { Member } from './member.ts'
+import { getEffectiveLocation, type Placement } from './placement.ts'
+import { rangeFraction, type Range } from './range.ts'
+import type { Ring } from './ring.ts'
+import { compareTokens, sameToken, type Token } from './token.ts'
 
 export interface Transfer {
   readonly range: Range

@@ -7,17 +7,17 @@
  * Tokens are identified by index and form a doubly linked list, so insertion and removal move no
  * data. A token's gap is the range that ends at it.
  */
-import { at, assertDefined } from '../base/assert.js'
-import { getWeight, type Member } from './member.js'
+import { at, assertDefined } from '../base/assert.ts'
+import { getWeight, type Member } from './member.ts'
 import {
   type SortedTokens,
   copyToken,
   truncateSorted,
   allocateSortedTokens,
-} from './sorted-tokens.js'
-import { fractionBetweenHalves, type Token } from './token.js'
-import type { Ring } from './ring.js'
-import type { BalancingDomain } from './balancing-domain.js'
+} from './sorted-tokens.ts'
+import { fractionBetweenHalves, type Token } from './token.ts'
+import type { Ring } from './ring.ts'
+import type { BalancingDomain } from './balancing-domain.ts'
 
 /**
  * How inserting a token into a gap would change ownership. Covers only the part that does not

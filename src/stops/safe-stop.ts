@@ -13,33 +13,33 @@
  * An intention exists only in its owner's memory, and only during one attempt. It needs no expiry,
  * because it ends with its process.
  */
-import { decodePrefix, type Codec } from '../base/codec.js'
-import type { Address, Millis } from '../base/machine.js'
-import { unknownMethodError, type Service } from '../base/rpc.js'
-import type { HostId } from '../gossip/identity.js'
-import { isLiveMember } from '../gossip/member-status.js'
-import type { GossipView } from '../gossip/view.js'
-import { encodeOrThrow } from '../cluster/record/fields.js'
-import { isTieBreaker } from '../cluster/record/record.js'
-import type { RecentObservations } from '../reports/availability.js'
-import type { QuorumRole } from '../reports/quorums.js'
-import type { RingView } from '../reports/ring-view.js'
-import { findInstability } from '../reports/stability.js'
+import { decodePrefix, type Codec } from '../base/codec.ts'
+import type { Address, Millis } from '../base/machine.ts'
+import { unknownMethodError, type Service } from '../base/rpc.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { isLiveMember } from '../gossip/member-status.ts'
+import type { GossipView } from '../gossip/view.ts'
+import { encodeOrThrow } from '../cluster/record/fields.ts'
+import { isTieBreaker } from '../cluster/record/record.ts'
+import type { RecentObservations } from '../reports/availability.ts'
+import type { QuorumRole } from '../reports/quorums.ts'
+import type { RingView } from '../reports/ring-view.ts'
+import { findInstability } from '../reports/stability.ts'
 import {
   assessStop,
   findObjectionsWithout,
   findStopObjections,
   type StopAssessment,
   type StopObjection,
-} from '../reports/stop-safety.js'
-import { applyConfirmations, planConfirmations, type StopReplies } from './confirmations.js'
+} from '../reports/stop-safety.ts'
+import { applyConfirmations, planConfirmations, type StopReplies } from './confirmations.ts'
 import {
   CONFIRM_METHOD,
   ConfirmReply,
   ConfirmRequest,
   PING_METHOD,
   PingRequest,
-} from './stop-messages.js'
+} from './stop-messages.ts'
 
 /** Allows for the handshakes of a new, encrypted connection between continents. */
 const PING_TIMEOUT_MS: Millis = 2000

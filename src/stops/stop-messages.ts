@@ -1,7 +1,7 @@
 /** The requests of a safe stop. They use the RPC transport of rows, whose links they test. */
-import { choice, flag, list, struct, union, varint, type Infer } from '../base/codec.js'
-import { hostId } from '../cluster/record/fields.js'
-import { MAX_RECORD_MEMBERS } from '../cluster/record/record.js'
+import { choice, flag, list, struct, union, varint, type Infer } from '../base/codec.ts'
+import { hostId } from '../cluster/record/fields.ts'
+import { MAX_RECORD_MEMBERS } from '../cluster/record/record.ts'
 
 export const STOP_SERVICE = 'stop'
 export const CONFIRM_METHOD = `${STOP_SERVICE}/confirm`

@@ -1,9 +1,9 @@
 /** What a store needs of its agent. `FollowedAgent` provides it over HTTP. */
-import { getOrCompute } from '../base/cache.js'
-import type { Client, DataPlaneTask, StoreProbe } from '../client/client.js'
-import type { DeepReadonly } from '../client/response-types.js'
-import type { AgentRing } from './ring-binding.js'
-import { StoreRoutes, type ServedRanges } from './routing.js'
+import { getOrCompute } from '../base/cache.ts'
+import type { Client, DataPlaneTask, StoreProbe } from '../client/client.ts'
+import type { DeepReadonly } from '../client/response-types.ts'
+import type { AgentRing } from './ring-binding.ts'
+import { StoreRoutes, type ServedRanges } from './routing.ts'
 
 /** The fields of a ring record that a store acts on. */
 export interface WatchedRecord {

@@ -1,9 +1,9 @@
 /** Runs the direct checks of the builder's storage and transport, when `murmur contract` asks. */
 import { writeFile } from 'node:fs/promises'
-import { errorMessage } from '../base/error-details.js'
-import type { RowStorage, StoreTransport } from './row-storage.js'
-import { checkStorage } from './storage-check.js'
-import { canSendTo, checkTransport } from './transport-check.js'
+import { errorMessage } from '../base/error-details.ts'
+import type { RowStorage, StoreTransport } from './row-storage.ts'
+import { checkStorage } from './storage-check.ts'
+import { canSendTo, checkTransport } from './transport-check.ts'
 
 /** The result of the transport's check is in a second file, whose name has this suffix. */
 export const TRANSPORT_CHECK_SUFFIX = '.transport'

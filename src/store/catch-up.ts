@@ -3,15 +3,15 @@
  * ranges: after a store connects, after a ring change, and every twelve hours. They do not see a
  * write fail on a store that stays connected, so its coordinator tells that store where to look.
  */
-import type { AgentTask } from './agent-link.js'
-import type { LocalRows } from './local-rows.js'
-import type { MissedIntervals, MissedWriteTable } from './missed-writes.js'
-import type { PageTransfer, TransferPeer } from './page-transfer.js'
-import { PeerRejection, type PeerCall } from './peer-messages.js'
-import type { Routing } from './routing.js'
-import type { TokenInterval } from './row-storage.js'
-import type { StoreRuntime } from './runtime.js'
-import { intersect, toIntervals } from './token-intervals.js'
+import type { AgentTask } from './agent-link.ts'
+import type { LocalRows } from './local-rows.ts'
+import type { MissedIntervals, MissedWriteTable } from './missed-writes.ts'
+import type { PageTransfer, TransferPeer } from './page-transfer.ts'
+import { PeerRejection, type PeerCall } from './peer-messages.ts'
+import type { Routing } from './routing.ts'
+import type { TokenInterval } from './row-storage.ts'
+import type { StoreRuntime } from './runtime.ts'
+import { intersect, toIntervals } from './token-intervals.ts'
 
 const NOTICE_TIMEOUT_MS = 5000
 

@@ -2,14 +2,14 @@
  * Reads and writes at a quorum. Both take two rounds, as in the ABD register (Attiya, Bar-Noy and
  * Dolev, 1995), so they are linearizable whatever the clocks show.
  */
-import { errorMessage } from '../base/error-details.js'
-import { onAbort } from '../client/when-aborted.js'
-import type { MissedWriteTable } from './missed-writes.js'
-import type { PeerCall, PeerReply } from './peer-messages.js'
-import type { KeyspaceRoutes, Routing } from './routing.js'
-import type { StoreRow } from './row-storage.js'
-import type { StoreRuntime } from './runtime.js'
-import { computeKeyToken } from './token-intervals.js'
+import { errorMessage } from '../base/error-details.ts'
+import { onAbort } from '../client/when-aborted.ts'
+import type { MissedWriteTable } from './missed-writes.ts'
+import type { PeerCall, PeerReply } from './peer-messages.ts'
+import type { KeyspaceRoutes, Routing } from './routing.ts'
+import type { StoreRow } from './row-storage.ts'
+import type { StoreRuntime } from './runtime.ts'
+import { computeKeyToken } from './token-intervals.ts'
 
 const OPERATION_TIMEOUT_MS = 5000
 const RETRY_DELAY_MS = 100

@@ -1,12 +1,12 @@
 /** A store's client of its own agent. It never fails over, because each store follows one agent. */
-import { parseAgentUrl } from '../client/address.js'
-import { AgentPool } from '../client/agent-pool.js'
-import { AgentRequests } from '../client/agent-requests.js'
-import { Client } from '../client/client.js'
-import { followEventStream } from '../client/follow.js'
-import { readUserToken } from '../client/user-token.js'
+import { parseAgentUrl } from '../client/address.ts'
+import { AgentPool } from '../client/agent-pool.ts'
+import { AgentRequests } from '../client/agent-requests.ts'
+import { Client } from '../client/client.ts'
+import { followEventStream } from '../client/follow.ts'
+import { readUserToken } from '../client/user-token.ts'
 import * as v from 'valibot'
-import type { AgentLink, WatchedRecord } from './agent-link.js'
+import type { AgentLink, WatchedRecord } from './agent-link.ts'
 
 const MIB = 1024 * 1024
 

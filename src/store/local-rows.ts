@@ -6,11 +6,11 @@ import {
   MAX_PAGE_BYTES,
   MAX_PAGE_ROWS,
   type LocalPage,
-} from './pages.js'
-import { RoundCache } from './round-cache.js'
-import type { RowStorage, StoreRow, TokenInterval } from './row-storage.js'
-import type { StoreRuntime } from './runtime.js'
-import { getRowBytes } from './throttle.js'
+} from './pages.ts'
+import { RoundCache } from './round-cache.ts'
+import type { RowStorage, StoreRow, TokenInterval } from './row-storage.ts'
+import type { StoreRuntime } from './runtime.ts'
+import { getRowBytes } from './throttle.ts'
 
 const MIN_SCAN_ROWS = 4
 const INITIAL_SCAN_ROWS = 32

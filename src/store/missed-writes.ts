@@ -1,5 +1,5 @@
 /** Where replicas, the local one included, may lack writes. It holds neither keys nor values. */
-import type { TokenInterval } from './row-storage.js'
+import type { TokenInterval } from './row-storage.ts'
 
 /** Intervals that start in the same 256th of the ring are joined, which bounds their number. */
 const SLOT_SHIFT = 56n

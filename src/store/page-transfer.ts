@@ -3,7 +3,7 @@
  * sender of a request describes one local page: first by digests, then by the versions in the
  * buckets that differ.
  */
-import type { LocalRows, PageSource, ScannedPage } from './local-rows.js'
+import type { LocalRows, PageSource, ScannedPage } from './local-rows.ts'
 import {
   ALL_BUCKETS,
   computeDigests,
@@ -13,11 +13,11 @@ import {
   type KeyVersion,
   type LocalPage,
   type RowPage,
-} from './pages.js'
-import type { PeerCall, PeerReply, PeerRequest } from './peer-messages.js'
-import type { StoreRow, TokenInterval } from './row-storage.js'
-import type { StoreRuntime } from './runtime.js'
-import { getRowBytes, type Throttle } from './throttle.js'
+} from './pages.ts'
+import type { PeerCall, PeerReply, PeerRequest } from './peer-messages.ts'
+import type { StoreRow, TokenInterval } from './row-storage.ts'
+import type { StoreRuntime } from './runtime.ts'
+import { getRowBytes, type Throttle } from './throttle.ts'
 
 const PAGE_TIMEOUT_MS = 30_000
 

@@ -1,6 +1,6 @@
 /** Pages of rows: their size in a message, and how two stores compare one without sending it. */
 import { createHash } from 'node:crypto'
-import type { StoreRow, TokenInterval } from './row-storage.js'
+import type { StoreRow, TokenInterval } from './row-storage.ts'
 
 /** The rows of a message take at most this much, unless it has only one. */
 export const MAX_PAGE_BYTES = 512 * 1024

@@ -3,9 +3,9 @@
  * same format.
  */
 import * as v from 'valibot'
-import { errorMessage } from '../base/error-details.js'
-import type { KeyVersion } from './pages.js'
-import type { StoreRow } from './row-storage.js'
+import { errorMessage } from '../base/error-details.ts'
+import type { KeyVersion } from './pages.ts'
+import type { StoreRow } from './row-storage.ts'
 
 const Token = v.pipe(
   v.string(),

@@ -1,11 +1,11 @@
 /** Streams the ranges that this store gains, and hands over and deletes those that it has lost. */
-import type { AgentTask } from './agent-link.js'
-import type { LocalRows } from './local-rows.js'
-import type { PageTransfer, TransferPeer } from './page-transfer.js'
-import type { Routing } from './routing.js'
-import type { TokenInterval } from './row-storage.js'
-import { getRowBytes } from './throttle.js'
-import { toIntervals, WHOLE_RING } from './token-intervals.js'
+import type { AgentTask } from './agent-link.ts'
+import type { LocalRows } from './local-rows.ts'
+import type { PageTransfer, TransferPeer } from './page-transfer.ts'
+import type { Routing } from './routing.ts'
+import type { TokenInterval } from './row-storage.ts'
+import { getRowBytes } from './throttle.ts'
+import { toIntervals, WHOLE_RING } from './token-intervals.ts'
 
 const POSITION_DIGITS = 20
 /** The position after the last token of the ring. */

@@ -1,6 +1,6 @@
 /** Serves the requests of other stores, subject to the epoch checks of docs/own-data.md. */
-import type { LocalRows, PageSource } from './local-rows.js'
-import type { MissedWriteTable } from './missed-writes.js'
+import type { LocalRows, PageSource } from './local-rows.ts'
+import type { MissedWriteTable } from './missed-writes.ts'
 import {
   ALL_BUCKETS,
   computeDigests,
@@ -9,12 +9,12 @@ import {
   getNextToken,
   MAX_PAGE_ROWS,
   selectBuckets,
-} from './pages.js'
-import type { PeerReply, PeerRequest } from './peer-messages.js'
-import type { RangeRoute, Routing } from './routing.js'
-import type { StoreRow, TokenInterval } from './row-storage.js'
-import type { StoreRuntime } from './runtime.js'
-import { getRowBytes, type Throttle } from './throttle.js'
+} from './pages.ts'
+import type { PeerReply, PeerRequest } from './peer-messages.ts'
+import type { RangeRoute, Routing } from './routing.ts'
+import type { StoreRow, TokenInterval } from './row-storage.ts'
+import type { StoreRuntime } from './runtime.ts'
+import { getRowBytes, type Throttle } from './throttle.ts'
 
 /** An interval that is one page on the sender differs if it has many more pages or rows here. */
 const MAX_DIGESTED_PAGES = 16

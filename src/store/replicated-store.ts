@@ -1,11 +1,11 @@
 /** A replicated store on the ring, made from the builder's storage and transport. */
-import { DEFAULT_API } from '../client/address.js'
-import { runChecksIfAsked } from './builder-checks.js'
-import { FollowedAgent } from './followed-agent.js'
-import type { RowStorage, StoreTransport } from './row-storage.js'
-import { systemRuntime } from './runtime.js'
-import type { OwnRanges, StoreKeyspace, KeyReplica } from './store-keyspace.js'
-import { StoreNode } from './store-node.js'
+import { DEFAULT_API } from '../client/address.ts'
+import { runChecksIfAsked } from './builder-checks.ts'
+import { FollowedAgent } from './followed-agent.ts'
+import type { RowStorage, StoreTransport } from './row-storage.ts'
+import { systemRuntime } from './runtime.ts'
+import type { OwnRanges, StoreKeyspace, KeyReplica } from './store-keyspace.ts'
+import { StoreNode } from './store-node.ts'
 
 /** Options of a {@link ReplicatedStore}. */
 export interface ReplicatedStoreOptions {

@@ -1,8 +1,8 @@
 /** How a store repeats its background work. */
-import { ClientError } from '../client/client-error.js'
-import { describeFailure } from './peer-messages.js'
-import { FOREIGN_RING_CODE } from './ring-binding.js'
-import type { StoreRuntime } from './runtime.js'
+import { ClientError } from '../client/client-error.ts'
+import { describeFailure } from './peer-messages.ts'
+import { FOREIGN_RING_CODE } from './ring-binding.ts'
+import type { StoreRuntime } from './runtime.ts'
 
 export const RETRY_DELAY_MS = 500
 /** Responses that only mean "not yet" or "no longer". */

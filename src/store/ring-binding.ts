@@ -3,8 +3,8 @@
  * happens to have the same label. An earlier epoch of its own ring may assign them to nodes that no
  * longer have them.
  */
-import { ClientError } from '../client/client-error.js'
-import type { LocalRows } from './local-rows.js'
+import { ClientError } from '../client/client-error.ts'
+import type { LocalRows } from './local-rows.ts'
 
 export const FOREIGN_RING_CODE = 'store.foreign'
 export const AGENT_BEHIND_CODE = 'store.ahead'

@@ -3,9 +3,9 @@
  * range with every other at about the same time, and one scan of storage serves all of that. Later
  * writes are left to the next round, so they need not update a page.
  */
-import { getEncodedBytes, MAX_PAGE_ROWS, type LocalPage } from './pages.js'
-import type { StoreRow, TokenInterval } from './row-storage.js'
-import type { StoreRuntime } from './runtime.js'
+import { getEncodedBytes, MAX_PAGE_ROWS, type LocalPage } from './pages.ts'
+import type { StoreRow, TokenInterval } from './row-storage.ts'
+import type { StoreRuntime } from './runtime.ts'
 
 /** A replica that falls further behind the others makes them scan again. */
 export const MAX_CACHED_BYTES = 32 * 1024 * 1024

@@ -1,6 +1,6 @@
 /** The time and randomness of a store. The simulator replaces them to make a run repeatable. */
 import { randomUUID } from 'node:crypto'
-import { abortableSleep } from '../client/when-aborted.js'
+import { abortableSleep } from '../client/when-aborted.ts'
 
 export interface StoreRuntime {
   /** Milliseconds on a clock that never goes back. */

@@ -2,16 +2,16 @@
  * Checks a `RowStorage` directly, when `murmur contract` asks for it. A cluster cannot show every
  * mistake: some need a rare token or a race. `go/store/storage_check.go` takes the same steps.
  */
-import { errorMessage } from '../base/error-details.js'
-import { formatBytes, formatDifference } from './difference.js'
-import type { RowStorage, StoreRow } from './row-storage.js'
+import { errorMessage } from '../base/error-details.ts'
+import { formatBytes, formatDifference } from './difference.ts'
+import type { RowStorage, StoreRow } from './row-storage.ts'
 import {
   LARGER_VALUE_BYTES,
   LONGER_KEY_BYTES,
   REQUIRED_KEY_BYTES,
   REQUIRED_VALUE_BYTES,
-} from './size-limits.js'
-import { WHOLE_RING } from './token-intervals.js'
+} from './size-limits.ts'
+import { WHOLE_RING } from './token-intervals.ts'
 
 /** No real keyspace has epoch 0. */
 const KEYSPACE = 'check@0'

@@ -1,10 +1,10 @@
 /** One keyspace of a store: its reads and writes, and where its rows are. */
-import type { QuorumCoordinator } from './coordinator.js'
-import type { LocalRows } from './local-rows.js'
-import { MAX_STORE_VALUE_BYTES } from './pages.js'
-import type { Routing } from './routing.js'
-import type { TokenInterval } from './row-storage.js'
-import { computeKeyToken, toIntervals } from './token-intervals.js'
+import type { QuorumCoordinator } from './coordinator.ts'
+import type { LocalRows } from './local-rows.ts'
+import { MAX_STORE_VALUE_BYTES } from './pages.ts'
+import type { Routing } from './routing.ts'
+import type { TokenInterval } from './row-storage.ts'
+import { computeKeyToken, toIntervals } from './token-intervals.ts'
 
 /** A node that stores a key. */
 export interface KeyReplica {

@@ -1,12 +1,12 @@
 /** Runs the tasks that the agent sends, and confirms them. */
-import type { StoreProgress } from '../client/client.js'
-import type { AgentLink, AgentTask } from './agent-link.js'
-import type { StoreCatchUp } from './catch-up.js'
-import { describeFailure } from './peer-messages.js'
-import type { RangeTasks, StreamStatus } from './range-tasks.js'
-import { hasCode, RETRY_DELAY_MS, type Retrier } from './retry.js'
-import type { Routing } from './routing.js'
-import type { StoreRuntime } from './runtime.js'
+import type { StoreProgress } from '../client/client.ts'
+import type { AgentLink, AgentTask } from './agent-link.ts'
+import type { StoreCatchUp } from './catch-up.ts'
+import { describeFailure } from './peer-messages.ts'
+import type { RangeTasks, StreamStatus } from './range-tasks.ts'
+import { hasCode, RETRY_DELAY_MS, type Retrier } from './retry.ts'
+import type { Routing } from './routing.ts'
+import type { StoreRuntime } from './runtime.ts'
 
 /** The agent then gives up a repair round, and tries again with smaller ranges. */
 const ROUND_TIMEOUT_MS = 120_000

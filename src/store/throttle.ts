@@ -1,5 +1,5 @@
 /** Applies the agent's `streamThroughput` to the rows that a store scans, sends and receives in pages. */
-import type { StoreRow } from './row-storage.js'
+import type { StoreRow } from './row-storage.ts'
 
 export class Throttle {
   /** 0 for no limit. */

@@ -1,6 +1,6 @@
 /** Tokens as integers, and ring ranges as intervals that storage can scan. */
-import { formatToken, tokenOf } from '../ring/token.js'
-import type { TokenInterval } from './row-storage.js'
+import { formatToken, tokenOf } from '../ring/token.ts'
+import type { TokenInterval } from './row-storage.ts'
 
 export const WHOLE_RING: TokenInterval = { first: -(2n ** 63n), last: 2n ** 63n - 1n }
 

@@ -3,11 +3,11 @@
  * damaged message is rare, and retries hide it. `go/store/transport_check.go` takes the same steps.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { errorMessage } from '../base/error-details.js'
-import { formatDifference } from './difference.js'
-import { decodeReply, encodeMessage, type PeerReply } from './peer-messages.js'
-import type { StoreTransport } from './row-storage.js'
-import { LARGER_MESSAGE_BYTES, REQUIRED_MESSAGE_BYTES } from './size-limits.js'
+import { errorMessage } from '../base/error-details.ts'
+import { formatDifference } from './difference.ts'
+import { decodeReply, encodeMessage, type PeerReply } from './peer-messages.ts'
+import type { StoreTransport } from './row-storage.ts'
+import { LARGER_MESSAGE_BYTES, REQUIRED_MESSAGE_BYTES } from './size-limits.ts'
 
 const MESSAGE_TIMEOUT_MS = 30_000
 /** The store's server may still be starting. */

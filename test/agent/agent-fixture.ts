@@ -6,10 +6,10 @@ import { afterAll, afterEach, beforeEach } from '@jest/globals'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import type { AgentOptions } from '../../src/agent/agent-interface.js'
-import { runAgent, type Agent } from '../../src/compose/agent.js'
-import { configurationOf } from '../../src/agent/configuration/configuration.js'
-import { freeAddress } from '../harness/ports.js'
+import type { AgentOptions } from '../../src/agent/agent-interface.ts'
+import { runAgent, type Agent } from '../../src/compose/agent.ts'
+import { configurationOf } from '../../src/agent/configuration/configuration.ts'
+import { freeAddress } from '../harness/ports.ts'
 
 type Settings = Readonly<Record<string, unknown>>
 

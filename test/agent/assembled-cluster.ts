@@ -1,24 +1,24 @@
 /** Simulated agents that run the kernel's assembly, with a feature that records its calls. */
-import { World, type HostStart } from '../../simulations/engine/world.js'
+import { World, type HostStart } from '../../simulations/engine/world.ts'
 import {
   VirtualAgent,
   type VirtualAgentOptions,
-} from '../../simulations/swarm/ring/simulated-parts/virtual-agent.js'
-import { VirtualPromises } from '../../simulations/swarm/ring/simulated-parts/virtual-promises.js'
-import type { Configuration } from '../../src/agent/configuration/configuration.js'
-import type { EmittedEvent, LogLevel } from '../../src/agent/events/event-types.js'
-import type { Log } from '../../src/agent/events/log.js'
-import type { Feature, FeatureState } from '../../src/agent/feature.js'
-import type { Surroundings } from '../../src/agent/runtime/agent-sources.js'
-import { assertDefined } from '../../src/base/assert.js'
-import type { Millis } from '../../src/base/machine.js'
-import { createNodeRpc } from '../../src/features/common/agent/rpc/node-rpc.js'
-import { ServiceRouter } from '../../src/features/common/core/rpc/service-router.js'
-import type { MemberView } from '../../src/gossip/view.js'
-import type { Finding } from '../../src/reports/finding.js'
-import type { LogFileProblem } from '../../src/reports/findings/node-findings.js'
-import { decodeMemberFindings } from '../../src/reports/findings-metadata.js'
-import type { ReplicaState } from '../../src/reports/replica-state.js'
+} from '../../simulations/swarm/ring/simulated-parts/virtual-agent.ts'
+import { VirtualPromises } from '../../simulations/swarm/ring/simulated-parts/virtual-promises.ts'
+import type { Configuration } from '../../src/agent/configuration/configuration.ts'
+import type { EmittedEvent, LogLevel } from '../../src/agent/events/event-types.ts'
+import type { Log } from '../../src/agent/events/log.ts'
+import type { Feature, FeatureState } from '../../src/agent/feature.ts'
+import type { Surroundings } from '../../src/agent/runtime/agent-sources.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import { createNodeRpc } from '../../src/features/common/agent/rpc/node-rpc.ts'
+import { ServiceRouter } from '../../src/features/common/core/rpc/service-router.ts'
+import type { MemberView } from '../../src/gossip/view.ts'
+import type { Finding } from '../../src/reports/finding.ts'
+import type { LogFileProblem } from '../../src/reports/findings/node-findings.ts'
+import { decodeMemberFindings } from '../../src/reports/findings-metadata.ts'
+import type { ReplicaState } from '../../src/reports/replica-state.ts'
 
 const TIMEOUT_MS: Millis = 30_000
 

@@ -3,28 +3,28 @@
  * `npm run soak -- wiring` checks that one of these tests fails without each statement.
  */
 import { expect, jest, test } from '@jest/globals'
-import { getMemberApiAddress } from '../../src/agent/api/api-metadata.js'
-import { findMemberSettings } from '../../src/agent/configuration/uniform-settings.js'
-import type { EmittedEvent } from '../../src/agent/events/event-types.js'
-import { silentLog } from '../../src/agent/events/log.js'
-import { OperatorError } from '../../src/agent/failure.js'
-import type { Feature, FeatureState } from '../../src/agent/feature.js'
-import { deferred } from '../../src/agent/system/deferred.js'
+import { getMemberApiAddress } from '../../src/agent/api/api-metadata.ts'
+import { findMemberSettings } from '../../src/agent/configuration/uniform-settings.ts'
+import type { EmittedEvent } from '../../src/agent/events/event-types.ts'
+import { silentLog } from '../../src/agent/events/log.ts'
+import { OperatorError } from '../../src/agent/failure.ts'
+import type { Feature, FeatureState } from '../../src/agent/feature.ts'
+import { deferred } from '../../src/agent/system/deferred.ts'
 import {
   BUILD_METADATA_KEY,
   findMetadataValue,
   SCHEME_METADATA_KEY,
   SETTINGS_METADATA_KEY,
   VOTES_METADATA_KEY,
-} from '../../src/base/metadata-keys.js'
-import { createMovesReport } from '../../src/agent/api/moves-report.js'
-import { findBuild } from '../../src/reports/build-info.js'
-import { createFinding } from '../../src/reports/finding.js'
-import { hasReported } from '../../src/reports/findings-metadata.js'
-import { collectVotes } from '../../src/reports/vote-metadata.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { AssembledRing } from '../features/kv/agent/assembled-ring.js'
-import { AssembledCluster } from './assembled-cluster.js'
+} from '../../src/base/metadata-keys.ts'
+import { createMovesReport } from '../../src/agent/api/moves-report.ts'
+import { findBuild } from '../../src/reports/build-info.ts'
+import { createFinding } from '../../src/reports/finding.ts'
+import { hasReported } from '../../src/reports/findings-metadata.ts'
+import { collectVotes } from '../../src/reports/vote-metadata.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { AssembledRing } from '../features/kv/agent/assembled-ring.ts'
+import { AssembledCluster } from './assembled-cluster.ts'
 
 const SETTING_CHANGE = { kind: 'configure', name: 'app.color', value: 'blue' } as const
 const TOO_LARGE = new Uint8Array(1_000_000)

@@ -1,7 +1,7 @@
 /** Tests the driver with fake timers and a state machine that only records its inputs. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
-import { Driver } from '../../src/agent/driver.js'
-import { NEVER, type Effect, type Machine } from '../../src/base/machine.js'
+import { Driver } from '../../src/agent/driver.ts'
+import { NEVER, type Effect, type Machine } from '../../src/base/machine.ts'
 
 interface TestEvent {
   readonly label: string

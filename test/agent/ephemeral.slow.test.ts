@@ -1,7 +1,7 @@
 /** Tests ephemeral (diskless) agents from the application's point of view. */
 import { expect, test } from '@jest/globals'
-import { until } from '../harness/until.js'
-import { setUpAgentCleanup, startAgent } from '../features/locks/ring.js'
+import { until } from '../harness/until.ts'
+import { setUpAgentCleanup, startAgent } from '../features/locks/ring.ts'
 
 setUpAgentCleanup()
 

@@ -1,12 +1,12 @@
 /** Tests that the descriptions of members cost only what is asked for, and agree with the status. */
 import { afterEach, expect, jest, test } from '@jest/globals'
-import { createWorldWithRing } from '../../simulations/engine/preloaded-ring.js'
-import { KeyOwners } from '../../src/agent/key-owners.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { SERVICES_METADATA_KEY } from '../../src/base/metadata-keys.js'
-import { describeCluster } from '../../src/reports/cluster-description.js'
-import { toEndpoint } from '../../src/reports/endpoints.js'
-import { encodeServices } from '../../src/reports/service-metadata.js'
+import { createWorldWithRing } from '../../simulations/engine/preloaded-ring.ts'
+import { KeyOwners } from '../../src/agent/key-owners.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { SERVICES_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { describeCluster } from '../../src/reports/cluster-description.ts'
+import { toEndpoint } from '../../src/reports/endpoints.ts'
+import { encodeServices } from '../../src/reports/service-metadata.ts'
 
 const WEB = { id: 'web', name: 'web', host: '', port: 80, tags: [], texts: [] }
 

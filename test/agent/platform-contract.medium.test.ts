@@ -3,22 +3,22 @@
  * on the system and in the simulator, so that a simulation's result also applies to real agents.
  */
 import { describe, expect, test } from '@jest/globals'
-import { DISK_STALL_TIMEOUT_MS } from '../../src/agent/disk/state-store.js'
-import { deferred } from '../../src/agent/system/deferred.js'
-import type { LinkObserver } from '../../src/base/link-observer.js'
-import type { Address } from '../../src/base/machine.js'
-import type { Service } from '../../src/base/rpc.js'
-import { createNodeRpc } from '../../src/features/common/agent/rpc/node-rpc.js'
-import { ServiceRouter } from '../../src/features/common/core/rpc/service-router.js'
-import { createNodePlatform } from '../../src/features/kv/agent/node-platform.js'
-import type { NodeEvent } from '../../src/node/node.js'
+import { DISK_STALL_TIMEOUT_MS } from '../../src/agent/disk/state-store.ts'
+import { deferred } from '../../src/agent/system/deferred.ts'
+import type { LinkObserver } from '../../src/base/link-observer.ts'
+import type { Address } from '../../src/base/machine.ts'
+import type { Service } from '../../src/base/rpc.ts'
+import { createNodeRpc } from '../../src/features/common/agent/rpc/node-rpc.ts'
+import { ServiceRouter } from '../../src/features/common/core/rpc/service-router.ts'
+import { createNodePlatform } from '../../src/features/kv/agent/node-platform.ts'
+import type { NodeEvent } from '../../src/node/node.ts'
 import {
   withSystemPair,
   withVirtualPair,
   type PairTest,
   type PlatformNode,
   type PlatformPair,
-} from './platform-pairs.js'
+} from './platform-pairs.ts'
 
 const REFUSED_COMMAND = { kind: 'publish', key: 'color', value: new Uint8Array(1_000_000) } as const
 const METHOD = 'test/echo'

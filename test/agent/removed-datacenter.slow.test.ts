@@ -1,8 +1,8 @@
 /** A datacenter that held the ring quorum is removed, and its agents then start again. */
 import { expect, test } from '@jest/globals'
-import type { Agent } from '../../src/compose/agent.js'
-import { awaitWithTimeout, until } from '../harness/until.js'
-import { setUpAgentFixture } from './agent-fixture.js'
+import type { Agent } from '../../src/compose/agent.ts'
+import { awaitWithTimeout, until } from '../harness/until.ts'
+import { setUpAgentFixture } from './agent-fixture.ts'
 
 const { start } = setUpAgentFixture({ api: '127.0.0.1:0', kv: true, tokens: 1, expect: 3 })
 

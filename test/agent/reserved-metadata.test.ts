@@ -1,9 +1,9 @@
 /** An application cannot change the metadata that its agent publishes. */
 import { expect, test } from '@jest/globals'
-import { RESERVED_METADATA_KEYS } from '../../src/base/metadata-keys.js'
-import { freeAddress } from '../harness/ports.js'
-import { until } from '../harness/until.js'
-import { setUpAgentFixture } from './agent-fixture.js'
+import { RESERVED_METADATA_KEYS } from '../../src/base/metadata-keys.ts'
+import { freeAddress } from '../harness/ports.ts'
+import { until } from '../harness/until.ts'
+import { setUpAgentFixture } from './agent-fixture.ts'
 
 const { start } = setUpAgentFixture({ api: '127.0.0.1:0' })
 

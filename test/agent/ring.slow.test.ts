@@ -6,9 +6,9 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { runAgent, type Agent } from '../../src/compose/agent.js'
-import { configurationOf } from '../../src/agent/configuration/configuration.js'
-import { until } from '../harness/until.js'
+import { runAgent, type Agent } from '../../src/compose/agent.ts'
+import { configurationOf } from '../../src/agent/configuration/configuration.ts'
+import { until } from '../harness/until.ts'
 
 let base = ''
 /** The agents to stop after each test. */

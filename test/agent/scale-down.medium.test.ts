@@ -1,9 +1,9 @@
 /** Graceful stops of several ephemeral agents, in simulated agents whose messages are slow. */
 import { expect, test } from '@jest/globals'
-import { HANDOVER_TIMEOUT_MS } from '../../src/agent/process/stop-timeouts.js'
-import { HANDOVER_STALL_MS } from '../../src/agent/runtime/vote-handover.js'
-import type { Millis } from '../../src/base/machine.js'
-import { AssembledCluster } from './assembled-cluster.js'
+import { HANDOVER_TIMEOUT_MS } from '../../src/agent/process/stop-timeouts.ts'
+import { HANDOVER_STALL_MS } from '../../src/agent/runtime/vote-handover.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import { AssembledCluster } from './assembled-cluster.ts'
 
 /** The wait for peers to learn of a leave, and the steps in which the test and the agent poll. */
 const AFTER_HANDOVER_MS: Millis = 1300

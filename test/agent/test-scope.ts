@@ -1,8 +1,8 @@
 /** A scope for testing one component on its own. */
-import { machineClock, startTimer } from '../../src/agent/system/clock.js'
-import { MAX_TIMER_MS } from '../../src/base/timers.js'
-import { NO_WAIT, Scope } from '../../src/agent/system/scope.js'
-import type { ScheduleTimer, ServiceClock } from '../../src/base/timers.js'
+import { machineClock, startTimer } from '../../src/agent/system/clock.ts'
+import { MAX_TIMER_MS } from '../../src/base/timers.ts'
+import { NO_WAIT, Scope } from '../../src/agent/system/scope.ts'
+import type { ScheduleTimer, ServiceClock } from '../../src/base/timers.ts'
 
 const startUnreferencedTimer: ScheduleTimer = (delayMs, callback) => {
   if (delayMs <= 0) return startTimer(delayMs, callback)

@@ -1,14 +1,14 @@
 /**
  * API sources backed by a node of the simulated cluster, so that CLI commands can run against it.
  */
-import { Journal } from '../../src/agent/events/journal.js'
-import type { AgentSources } from '../../src/agent/feature.js'
-import { assertDefined } from '../../src/base/assert.js'
-import type { Node } from '../../src/node/node.js'
-import type { VirtualHost } from '../../simulations/engine/host.js'
-import type { World } from '../../simulations/engine/world.js'
-import { withFeatures } from './fake-sources.js'
-import { createApiSources } from './large-ring.js'
+import { Journal } from '../../src/agent/events/journal.ts'
+import type { AgentSources } from '../../src/agent/feature.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import type { Node } from '../../src/node/node.ts'
+import type { VirtualHost } from '../../simulations/engine/host.ts'
+import type { World } from '../../simulations/engine/world.ts'
+import { withFeatures } from './fake-sources.ts'
+import { createApiSources } from './large-ring.ts'
 
 export function createVirtualAgentSources(world: World, host: VirtualHost): AgentSources {
   const node = (): Node => assertDefined(host.node, `running node of ${host.name}`)

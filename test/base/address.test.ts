@@ -5,8 +5,8 @@
 import { isIP } from 'node:net'
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { joinAddress, readAddress, splitAddress, writeAddress } from '../../src/base/address.js'
-import { Reader, Writer } from '../../src/base/bytes.js'
+import { joinAddress, readAddress, splitAddress, writeAddress } from '../../src/base/address.ts'
+import { Reader, Writer } from '../../src/base/bytes.ts'
 
 const port = fc.integer({ min: 1, max: 65535 })
 const v4 = fc.ipV4()

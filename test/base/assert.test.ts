@@ -1,6 +1,6 @@
 /** Tests the assertion helpers, which stay enabled in production. */
 import { describe, expect, test } from '@jest/globals'
-import { assert, assertNever, at, Bug, assertDefined } from '../../src/base/assert.js'
+import { assert, assertNever, at, Bug, assertDefined } from '../../src/base/assert.ts'
 
 describe('assert', () => {
   test('passes on true, and throws with its message on false', () => {

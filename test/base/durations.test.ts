@@ -1,11 +1,11 @@
 /** Backoffs and the codec for measurements stay meaningful for any duration or count. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { MAX_VARINT } from '../../src/base/bytes.js'
-import { decodeBytes, encodeToBytes, roundedVarint } from '../../src/base/codec.js'
-import { formatSeconds } from '../../src/base/quantity.js'
-import { getBackoffFactor } from '../../src/base/timers.js'
-import { anyCount, anySpan, ascending, forAll } from '../harness/spans.js'
+import { MAX_VARINT } from '../../src/base/bytes.ts'
+import { decodeBytes, encodeToBytes, roundedVarint } from '../../src/base/codec.ts'
+import { formatSeconds } from '../../src/base/quantity.ts'
+import { getBackoffFactor } from '../../src/base/timers.ts'
+import { anyCount, anySpan, ascending, forAll } from '../harness/spans.ts'
 
 const roundTrip = (value: number): number | undefined =>
   decodeBytes(roundedVarint, encodeToBytes(roundedVarint, value, 8))

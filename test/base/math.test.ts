@@ -4,8 +4,8 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { exp, ln, log10 } from '../../src/base/math.js'
-import { sample } from '../harness/soak.js'
+import { exp, ln, log10 } from '../../src/base/math.ts'
+import { sample } from '../harness/soak.ts'
 
 const LN_ERROR = 4e-15
 const EXP_ERROR = 1e-13

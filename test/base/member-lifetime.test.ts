@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals'
-import { MemberLifetime } from '../../src/base/member-lifetime.js'
-import { readSnapshot } from '../../src/features/recording/core/snapshot-reader.js'
-import { writeSnapshot } from '../../src/features/recording/core/snapshot-writer.js'
+import { MemberLifetime } from '../../src/base/member-lifetime.ts'
+import { readSnapshot } from '../../src/features/recording/core/snapshot-reader.ts'
+import { writeSnapshot } from '../../src/features/recording/core/snapshot-writer.ts'
 
 function createState() {
   const outer = new MemberLifetime<string>()

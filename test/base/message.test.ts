@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals'
-import { createMessageStyle } from '../../src/agent/configuration/origins.js'
-import { OperatorError } from '../../src/agent/failure.js'
-import { createAdvice, describeSteps } from '../../src/base/advice.js'
+import { createMessageStyle } from '../../src/agent/configuration/origins.ts'
+import { OperatorError } from '../../src/agent/failure.ts'
+import { createAdvice, describeSteps } from '../../src/base/advice.ts'
 import {
   command,
   joinMessages,
@@ -9,11 +9,11 @@ import {
   remoteCommand,
   renderMessage,
   setting,
-} from '../../src/base/message.js'
-import { decodeAdviceSteps, encodeAdviceSteps } from '../../src/base/advice-json.js'
-import { createCommandStyle } from '../../src/cli/client/command-style.js'
-import { buildProgram } from '../../src/cli/program.js'
-import { FakeContext } from '../cli/fake-context.js'
+} from '../../src/base/message.ts'
+import { decodeAdviceSteps, encodeAdviceSteps } from '../../src/base/advice-json.ts'
+import { createCommandStyle } from '../../src/cli/client/command-style.ts'
+import { buildProgram } from '../../src/cli/program.ts'
+import { FakeContext } from '../cli/fake-context.ts'
 
 const cliStyle = createCommandStyle(buildProgram(new FakeContext()), 'h:1')
 

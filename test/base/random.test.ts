@@ -4,8 +4,8 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { at } from '../../src/base/assert.js'
-import { Random, scramble } from '../../src/base/random.js'
+import { at } from '../../src/base/assert.ts'
+import { Random, scramble } from '../../src/base/random.ts'
 
 const seeds = fc.maxSafeInteger()
 

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals'
-import { command } from '../../src/base/message.js'
-import { redactSecrets, stripPrivateFields } from '../../src/base/secrets.js'
+import { command } from '../../src/base/message.ts'
+import { redactSecrets, stripPrivateFields } from '../../src/base/secrets.ts'
 
 test.each([
   'murmur1-C211cm11cmF0aW9uSECRET',

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { SuspendCounter } from '../../src/base/suspend-counter.js'
+import { SuspendCounter } from '../../src/base/suspend-counter.ts'
 
 const MONTH_MS = 30 * 24 * 3_600_000
 

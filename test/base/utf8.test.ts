@@ -1,9 +1,9 @@
 /** Compares the project's UTF-8 codec with TextEncoder and with TextDecoder in fatal mode. */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { encodeUtf8, readUtf8, utf8Length, writeUtf8 } from '../../src/base/utf8.js'
-import { sample } from '../harness/soak.js'
-import { anyCharacter } from '../harness/any-character.js'
+import { encodeUtf8, readUtf8, utf8Length, writeUtf8 } from '../../src/base/utf8.ts'
+import { sample } from '../harness/soak.ts'
+import { anyCharacter } from '../harness/any-character.ts'
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })

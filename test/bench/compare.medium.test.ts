@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals'
-import { listGossipSituations } from '../../bench/compare/gossip-situations.js'
-import { listRingSituations } from '../../bench/compare/ring-situations.js'
-import { ROOT, runOnBuild } from '../../bench/compare/run-build.js'
-import type { RunResult } from '../../bench/compare/situation.js'
-import { assertDefined } from '../../src/base/assert.js'
+import { listGossipSituations } from '../../bench/compare/gossip-situations.ts'
+import { listRingSituations } from '../../bench/compare/ring-situations.ts'
+import { ROOT, runOnBuild } from '../../bench/compare/run-build.ts'
+import type { RunResult } from '../../bench/compare/situation.ts'
+import { assertDefined } from '../../src/base/assert.ts'
 
 test('the workers of a comparison measure gossip and the ring, and report a scenario that they cannot run', async () => {
   const find = (title: string) =>

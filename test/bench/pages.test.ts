@@ -1,9 +1,9 @@
 /** Checks that the published tables are those that `npm run regenerate -- tables` writes. */
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
-import { fillTables, PAGES } from '../../bench/publish/pages.js'
-import { Results } from '../../bench/publish/results.js'
-import { TABLES } from '../../bench/publish/tables.js'
+import { fillTables, PAGES } from '../../bench/publish/pages.ts'
+import { Results } from '../../bench/publish/results.ts'
+import { TABLES } from '../../bench/publish/tables.ts'
 
 test.each(PAGES)('%s shows the saved results', (path) => {
   const page = readFileSync(path, 'utf8')

@@ -3,9 +3,9 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fillTables } from '../../bench/publish/pages.js'
-import { PartRun } from '../../bench/publish/part-run.js'
-import { Results } from '../../bench/publish/results.js'
+import { fillTables } from '../../bench/publish/pages.ts'
+import { PartRun } from '../../bench/publish/part-run.ts'
+import { Results } from '../../bench/publish/results.ts'
 
 const BUILD = { version: '1.0.0', commit: 'a', sourceHash: 'x' }
 const PROVENANCE = { build: BUILD, node: '24.0.0', machine: 'test', date: '2020-01-01' }

@@ -5,14 +5,14 @@
  */
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
-import { judge } from '../../book/course/judge.js'
-import { SEED } from '../../book/course/report.js'
-import { solution } from '../../book/course/subjects.js'
-import { loadChangedSolution } from '../../book/workshop/changed-bundle.js'
-import * as plan from './alternatives/plan.js'
-import * as ring from './alternatives/ring.js'
-import { allChapters, findFailedChecks } from './chapters.js'
-import { isLargeClusterCheck } from './large-cluster.js'
+import { judge } from '../../book/course/judge.ts'
+import { SEED } from '../../book/course/report.ts'
+import { solution } from '../../book/course/subjects.ts'
+import { loadChangedSolution } from '../../book/workshop/changed-bundle.ts'
+import * as plan from './alternatives/plan.ts'
+import * as ring from './alternatives/ring.ts'
+import { allChapters, findFailedChecks } from './chapters.ts'
+import { isLargeClusterCheck } from './large-cluster.ts'
 
 /** The chapters whose solution calls the ring or the planner, or whose checks move rows. */
 const LATER_CHAPTERS = [22, 24, 25, 26, 27, 28, 29, 31, 32, 32.2]

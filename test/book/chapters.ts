@@ -1,9 +1,9 @@
 /** Looks up the course's chapters, and runs their checks. */
-import type { AnyCheck, Chapter, Subject } from '../../book/course/chapter.js'
-import { judge } from '../../book/course/judge.js'
-import { SEED } from '../../book/course/report.js'
-import { chapters } from '../../book/course/subjects.js'
-import { assertDefined } from '../../src/base/assert.js'
+import type { AnyCheck, Chapter, Subject } from '../../book/course/chapter.ts'
+import { judge } from '../../book/course/judge.ts'
+import { SEED } from '../../book/course/report.ts'
+import { chapters } from '../../book/course/subjects.ts'
+import { assertDefined } from '../../src/base/assert.ts'
 
 export const allChapters = await chapters()
 

@@ -6,9 +6,9 @@ import { cpSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs
 import { symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import type { Chapter } from '../../book/course/chapter.js'
+import type { Chapter } from '../../book/course/chapter.ts'
 import { preserveImportMeta } from '../../scripts/jest/bundle.mjs'
-import { configureCargo } from './reader.js'
+import { configureCargo } from './reader.ts'
 
 const COMMAND = 'book/course/mine.ts'
 const BUNDLED_COMMAND = 'mine.mjs'
@@ -29,7 +29,6 @@ export class Checkout {
     configureCargo(this.folder)
   }
 
-  /** Tests should share a checkout, because tsx compiles the course again for each new folder. */
   static async create(): Promise<Checkout> {
     const checkout = new Checkout()
     await build({
@@ -62,10 +61,7 @@ export class Checkout {
   /** `start` and `take` load none of the reader's code, so they run from a bundle, which is faster. */
   runMine(...args: string[]): Result {
     const onlyWritesFiles = args[0] === 'start' || args[0] === 'take'
-    return this.runNode(
-      ...(onlyWritesFiles ? [BUNDLED_COMMAND] : ['--import', 'tsx', COMMAND]),
-      ...args,
-    )
+    return this.runNode(...(onlyWritesFiles ? [BUNDLED_COMMAND] : [COMMAND]), ...args)
   }
 
   /** Starts a chapter, and replaces its skeleton with the book's solution. */

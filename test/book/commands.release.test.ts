@@ -2,10 +2,10 @@
 import { afterAll, beforeEach, expect, test } from '@jest/globals'
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { LANGUAGES, standIn } from '../../book/course/languages.js'
-import { getChapter } from './chapters.js'
-import { Checkout } from './checkout.js'
-import { hasGo, hasRust } from './reader.js'
+import { LANGUAGES, standIn } from '../../book/course/languages.ts'
+import { getChapter } from './chapters.ts'
+import { Checkout } from './checkout.ts'
+import { hasGo, hasRust } from './reader.ts'
 
 const checkout = await Checkout.create()
 beforeEach(() => checkout.reset())

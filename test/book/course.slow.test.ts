@@ -6,19 +6,19 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { readdirSync, readFileSync } from 'node:fs'
-import type { AnyCheck, Subject } from '../../book/course/chapter.js'
-import { figureOf } from '../../book/course/figure.js'
-import { Journal } from '../../book/course/given/journal.js'
-import { judge, type Judged } from '../../book/course/judge.js'
-import { reportOf, SEED } from '../../book/course/report.js'
-import { isLacking, isReplaced, unusedIn, withPart } from '../../book/course/node-text.js'
-import { Log } from '../../book/course/solution/interfaces.js'
-import { drafted, ours, planted } from '../../book/course/subjects.js'
-import { shownFor, skeleton, solution } from '../../book/course/subjects.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { sample } from '../harness/soak.js'
-import { allChapters, findFailedChecks } from './chapters.js'
-import { isLargeClusterCheck } from './large-cluster.js'
+import type { AnyCheck, Subject } from '../../book/course/chapter.ts'
+import { figureOf } from '../../book/course/figure.ts'
+import { Journal } from '../../book/course/given/journal.ts'
+import { judge, type Judged } from '../../book/course/judge.ts'
+import { reportOf, SEED } from '../../book/course/report.ts'
+import { isLacking, isReplaced, unusedIn, withPart } from '../../book/course/node-text.ts'
+import { Log } from '../../book/course/solution/interfaces.ts'
+import { drafted, ours, planted } from '../../book/course/subjects.ts'
+import { shownFor, skeleton, solution } from '../../book/course/subjects.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { sample } from '../harness/soak.ts'
+import { allChapters, findFailedChecks } from './chapters.ts'
+import { isLargeClusterCheck } from './large-cluster.ts'
 
 /** Seeds that the soak tries in addition to the one used in the book. */
 const EXTRA_SEEDS = sample([8, 9, 10, 11], [])
@@ -66,7 +66,7 @@ test('the part list grows with each chapter and never restores a replaced part',
     'it is `new Joining(start, moving)`',
   )
   // A reader's handwritten file has no unused imports.
-  const handwritten = complete.replace(/^import .*heartbeat\.js'\n/gm, '')
+  const handwritten = complete.replace(/^import .*heartbeat\.ts'\n/gm, '')
   expect(addPartsUpTo(handwritten, 28)).toBe(handwritten)
   expect(unusedIn(handwritten, allChapters.slice(0, 2), allChapters)).toEqual([])
   const withoutLease = handwritten.replace('    lease: new Lease(start, rows),\n', '')

@@ -7,13 +7,13 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fences } from '../../book/workshop/book.js'
-import { isOneInclude } from '../../book/workshop/includes.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { freeAddress } from '../harness/ports.js'
-import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
-import { Checkout } from './checkout.js'
-import { isInstalled } from './reader.js'
+import { fences } from '../../book/workshop/book.ts'
+import { isOneInclude } from '../../book/workshop/includes.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { freeAddress } from '../harness/ports.ts'
+import { TEST_TIMEOUT_MS, until } from '../harness/until.ts'
+import { Checkout } from './checkout.ts'
+import { isInstalled } from './reader.ts'
 
 const NODES = ['n1', 'n2', 'n3']
 
@@ -35,7 +35,7 @@ describeIfInstalled('the deployment of chapter 30.1', () => {
 
   /** Runs a script until its first error. `npm run mine` runs the copy of the course. */
   function run(script: string, cwd = deployment): { status: number | null; output: string } {
-    const npm = `npm() { shift 3; (cd '${checkout.folder}'; node --import tsx book/course/mine.ts "$@"); }`
+    const npm = `npm() { shift 3; (cd '${checkout.folder}'; node book/course/mine.ts "$@"); }`
     const { status, stdout, stderr } = spawnSync('sh', ['-ec', `${npm}\n${script}`], {
       cwd,
       encoding: 'utf8',

@@ -1,11 +1,11 @@
 /** Chapter 34 tabulates what a node reports under each fault. */
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
-import { observeFault } from '../../book/course/chapters/34.js'
-import { SEED } from '../../book/course/report.js'
-import type { Cause } from '../../book/course/solution/doctor.js'
-import { solution } from '../../book/course/subjects.js'
-import { at } from '../../src/base/assert.js'
+import { observeFault } from '../../book/course/chapters/34.ts'
+import { SEED } from '../../book/course/report.ts'
+import type { Cause } from '../../book/course/solution/doctor.ts'
+import { solution } from '../../book/course/subjects.ts'
+import { at } from '../../src/base/assert.ts'
 
 const CAUSES: readonly Cause[] = [
   'exited',

@@ -1,12 +1,12 @@
 /** Chapter 19 claims that no fixed timeout passes its checks, and tabulates timeouts and thresholds. */
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
-import type { Subject } from '../../book/course/chapter.js'
-import { chapter, withTimeout } from '../../book/course/chapters/19.js'
-import { judge } from '../../book/course/judge.js'
-import { measurePauses, runPauses } from '../../book/course/pauses.js'
-import { SEED } from '../../book/course/report.js'
-import { planted } from '../../book/course/subjects.js'
+import type { Subject } from '../../book/course/chapter.ts'
+import { chapter, withTimeout } from '../../book/course/chapters/19.ts'
+import { judge } from '../../book/course/judge.ts'
+import { measurePauses, runPauses } from '../../book/course/pauses.ts'
+import { SEED } from '../../book/course/report.ts'
+import { planted } from '../../book/course/subjects.ts'
 
 const createSubject = (timeout: (learned: number) => number): Promise<Subject> =>
   planted(19, { ...chapter.omission, plant: withTimeout(timeout) })

@@ -1,6 +1,6 @@
 /** A reader who leaves the boxes "The rule" folded meets no term that only such a box explains. */
 import { expect, test } from '@jest/globals'
-import { readBook, withoutCode } from '../../book/workshop/book.js'
+import { readBook, withoutCode } from '../../book/workshop/book.ts'
 
 const RULE = /<details>\s*<summary>The rule<\/summary>.*?<\/details>/gs
 const FOLD = /<details>.*?<\/details>/gs

@@ -1,10 +1,10 @@
 /** Tests the book's skeletons and solutions in Go. */
 import { afterAll, describe, test } from '@jest/globals'
-import { SEED } from '../../book/course/report.js'
-import { seeds } from '../harness/soak.js'
-import { testMembershipPorts } from './membership-ports.js'
-import { Project } from './project.js'
-import { hasGo } from './reader.js'
+import { SEED } from '../../book/course/report.ts'
+import { seeds } from '../harness/soak.ts'
+import { testMembershipPorts } from './membership-ports.ts'
+import { Project } from './project.ts'
+import { hasGo } from './reader.ts'
 
 const describeIfInstalled = hasGo() ? describe : describe.skip
 

@@ -1,16 +1,16 @@
 /** Tests what chapter 35 says about its bugs, beyond the checks that course.slow.test.ts runs. */
 import { describe, expect, test } from '@jest/globals'
-import { SilentHealth } from '../../book/course/drafts/health.js'
-import { Mistake } from '../../book/course/given/cluster.js'
-import { validateScenario, type Step } from '../../book/course/given/scenario.js'
-import { BUG_NAMES, buildTarget, type BugName } from '../../book/course/hunt/bugs.js'
-import { hunt } from '../../book/course/hunt/hunt.js'
-import { runSeed, shrinkRun, type Test } from '../../book/course/hunt/search.js'
-import * as faults from '../../book/course/solution/faults.js'
-import { Rows } from '../../book/course/solution/rows.js'
-import { solution } from '../../book/course/subjects.js'
-import { keepSeeds } from '../harness/seed-shift.js'
-import { findFailedChecks, getChapter } from './chapters.js'
+import { SilentHealth } from '../../book/course/drafts/health.ts'
+import { Mistake } from '../../book/course/given/cluster.ts'
+import { validateScenario, type Step } from '../../book/course/given/scenario.ts'
+import { BUG_NAMES, buildTarget, type BugName } from '../../book/course/hunt/bugs.ts'
+import { hunt } from '../../book/course/hunt/hunt.ts'
+import { runSeed, shrinkRun, type Test } from '../../book/course/hunt/search.ts'
+import * as faults from '../../book/course/solution/faults.ts'
+import { Rows } from '../../book/course/solution/rows.ts'
+import { solution } from '../../book/course/subjects.ts'
+import { keepSeeds } from '../harness/seed-shift.ts'
+import { findFailedChecks, getChapter } from './chapters.ts'
 
 const SEEDS = 30
 const { checks } = getChapter(35)

@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { readdirSync, readFileSync } from 'node:fs'
-import { allChapters } from './chapters.js'
+import { allChapters } from './chapters.ts'
 
 /** Returns the names in the list under "What you will build". */
 function listStatedInvariants(number: number): string[] {

@@ -1,7 +1,7 @@
 /** Runs every lesson, experiment and exercise that the book shows, and compares it with the text. */
 import { expect, test } from '@jest/globals'
-import { readBook } from '../../book/workshop/book.js'
-import { lessonRules } from '../../book/workshop/rules.js'
+import { readBook } from '../../book/workshop/book.ts'
+import { lessonRules } from '../../book/workshop/rules.ts'
 
 const book = readBook()
 

@@ -1,9 +1,9 @@
 /** A correct solution passes the checks that depend on chance, and repeating one excuses no mistake. */
 import { describe, expect, test } from '@jest/globals'
-import { repeatIfUnlucky, type Attempt } from '../../book/course/luck.js'
-import { ours, solution } from '../../book/course/subjects.js'
-import { judge } from '../../book/course/judge.js'
-import { getChapter } from './chapters.js'
+import { repeatIfUnlucky, type Attempt } from '../../book/course/luck.ts'
+import { ours, solution } from '../../book/course/subjects.ts'
+import { judge } from '../../book/course/judge.ts'
+import { getChapter } from './chapters.ts'
 
 describe('a check that is repeated after bad luck', () => {
   const ATTEMPTS = {

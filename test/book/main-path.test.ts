@@ -1,6 +1,6 @@
 /** A reader who follows the stars meets no term of the glossary that only a skipped chapter explains. */
 import { expect, test } from '@jest/globals'
-import { readBook, withoutCode } from '../../book/workshop/book.js'
+import { readBook, withoutCode } from '../../book/workshop/book.ts'
 
 /** Terms that are also everyday words, so that a search cannot tell which is meant. */
 const EVERYDAY_WORDS =

@@ -6,10 +6,10 @@ import { afterAll, expect, test } from '@jest/globals'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { fences } from '../../book/workshop/book.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { awaitWithTimeout, until } from '../harness/until.js'
-import { Checkout } from './checkout.js'
+import { fences } from '../../book/workshop/book.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { awaitWithTimeout, until } from '../harness/until.ts'
+import { Checkout } from './checkout.ts'
 
 const NODES = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6']
 
@@ -28,7 +28,7 @@ test('a node that leaves and joins again receives the rows that chapter 25 shows
   expect(checkout.runMine('take', '25').status).toBe(0)
   expect(checkout.runMine(...take)).toMatchObject({ status: 0, stderr: '' })
 
-  const launcher = spawn(process.execPath, ['--import', 'tsx', 'book/course/mine.ts', ...up], {
+  const launcher = spawn(process.execPath, ['book/course/mine.ts', ...up], {
     cwd: checkout.folder,
     stdio: ['pipe', 'pipe', 'inherit'],
   })

@@ -11,9 +11,9 @@ import { pathToFileURL } from 'node:url'
 import { chromium, type Browser, type Locator, type Page } from 'playwright-core'
 import { findMdbook } from '../../scripts/mdbook.mjs'
 import { buildManual } from '../../scripts/site.mjs'
-import { assertDefined } from '../../src/base/assert.js'
-import { browserPath } from '../harness/browser.js'
-import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { browserPath } from '../harness/browser.ts'
+import { TEST_TIMEOUT_MS, until } from '../harness/until.ts'
 
 const PHONE = 390
 const TABLET = 1024

@@ -19,19 +19,19 @@ import {
   type Page,
 } from 'playwright-core'
 import * as v from 'valibot'
-import { readBook } from '../../book/workshop/book.js'
-import { changesIn, inTerminal } from '../../book/workshop/changes.js'
-import { PART_ONE } from '../../book/workshop/shape.js'
+import { readBook } from '../../book/workshop/book.ts'
+import { changesIn, inTerminal } from '../../book/workshop/changes.ts'
+import { PART_ONE } from '../../book/workshop/shape.ts'
 import { hasWarnings } from '../../scripts/book.mjs'
 import { unindexFigures } from '../../scripts/book-search.mjs'
 import { findMdbook } from '../../scripts/mdbook.mjs'
 import { bundleExerciseWorker } from '../../scripts/toys.mjs'
-import { assertDefined } from '../../src/base/assert.js'
-import { findBrokenLinks } from './broken-links.js'
-import { loadSearch } from './search.js'
-import { browserPath } from '../harness/browser.js'
-import { sample } from '../harness/soak.js'
-import { TEST_TIMEOUT_MS } from '../harness/until.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { findBrokenLinks } from './broken-links.ts'
+import { loadSearch } from './search.ts'
+import { browserPath } from '../harness/browser.ts'
+import { sample } from '../harness/soak.ts'
+import { TEST_TIMEOUT_MS } from '../harness/until.ts'
 
 const mdbook = findMdbook(process.env)
 const missing = browserPath === undefined ? 'Chromium' : mdbook === null ? 'mdBook' : undefined

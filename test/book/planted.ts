@@ -1,10 +1,10 @@
 /**
  * Fixtures for the book's lint rules: a small valid book, and faults that each rule must detect.
  */
-import { appendicesNow } from '../../book/workshop/appendices.js'
-import { readBook, type Book } from '../../book/workshop/book.js'
+import { appendicesNow } from '../../book/workshop/appendices.ts'
+import { readBook, type Book } from '../../book/workshop/book.ts'
 import { buildFigureScripts } from '../../scripts/interactive.mjs'
-import { perform } from '../../book/workshop/commands.js'
+import { perform } from '../../book/workshop/commands.ts'
 
 const COMMAND = 'node scripts/lesson.mjs moved --keys 200 --svg moved.svg'
 

@@ -10,8 +10,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { findOnPath, findMdbook } from '../../scripts/mdbook.mjs'
 import { printBook } from '../../scripts/print.mjs'
-import { assertDefined } from '../../src/base/assert.js'
-import { browserPath } from '../harness/browser.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { browserPath } from '../harness/browser.ts'
 
 const path = process.env['PATH'] ?? ''
 const tools = {

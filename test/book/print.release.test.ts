@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { findMdbook } from '../../scripts/mdbook.mjs'
 import { NO_BROWSER_MESSAGE, printBook } from '../../scripts/print.mjs'
-import { assertDefined } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.ts'
 
 const interactiveFigureHtml = (name: string): string =>
   `<div class="play" data-figure="${name}"><p>This figure needs JavaScript.</p></div>

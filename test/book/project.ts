@@ -7,16 +7,16 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { built, endPrograms, type Recipe } from '../../book/course/given/program.js'
+import { built, endPrograms, type Recipe } from '../../book/course/given/program.ts'
 import {
   isWrittenIn,
   LANGUAGES,
   layOut,
   type Language,
   type Stand,
-} from '../../book/course/languages.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { allChapters } from './chapters.js'
+} from '../../book/course/languages.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { allChapters } from './chapters.ts'
 
 export type Variant = Stand | 'mistake'
 

@@ -1,13 +1,13 @@
 /** Chapter 13 leaves the design of `append` to the reader. */
 import { expect, test } from '@jest/globals'
-import * as appends from '../../book/course/appends.js'
-import { judge } from '../../book/course/judge.js'
-import { reportOf, SEED } from '../../book/course/report.js'
-import * as interfaces from '../../book/course/solution/interfaces.js'
-import { solution } from '../../book/course/subjects.js'
-import type { Millis } from '../../src/base/machine.js'
-import * as alternative from './alternatives/interfaces.js'
-import { findFailedChecks, getChapter } from './chapters.js'
+import * as appends from '../../book/course/appends.ts'
+import { judge } from '../../book/course/judge.ts'
+import { reportOf, SEED } from '../../book/course/report.ts'
+import * as interfaces from '../../book/course/solution/interfaces.ts'
+import { solution } from '../../book/course/subjects.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import * as alternative from './alternatives/interfaces.ts'
+import { findFailedChecks, getChapter } from './chapters.ts'
 
 const checks = Object.values(appends)
 

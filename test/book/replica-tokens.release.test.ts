@@ -1,14 +1,14 @@
 /** Checks what chapter 22 says about its allocators with three replicas. */
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
-import { RING_SIZE } from '../../book/course/boundaries.js'
-import { compareAllocators, growRing } from '../../book/course/figures/allocation.js'
-import { judge } from '../../book/course/judge.js'
-import { getLoads, tokensForReplicas } from '../../book/course/replica-tokens.js'
-import { SEED } from '../../book/course/report.js'
-import * as balance from '../../book/course/solution/balance.js'
-import { shownAs, solution } from '../../book/course/subjects.js'
-import { getChapter } from './chapters.js'
+import { RING_SIZE } from '../../book/course/boundaries.ts'
+import { compareAllocators, growRing } from '../../book/course/figures/allocation.ts'
+import { judge } from '../../book/course/judge.ts'
+import { getLoads, tokensForReplicas } from '../../book/course/replica-tokens.ts'
+import { SEED } from '../../book/course/report.ts'
+import * as balance from '../../book/course/solution/balance.ts'
+import { shownAs, solution } from '../../book/course/subjects.ts'
+import { getChapter } from './chapters.ts'
 
 const page = readFileSync('book/src/22-token-allocation.md', 'utf8').replace(/\s+/g, ' ')
 const chapter = getChapter(22)

@@ -1,11 +1,11 @@
 /** Follows the introduction's main path and weekend route in a copy of the course, with the book's solutions. */
 import { afterAll, beforeEach, expect, test } from '@jest/globals'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { reportOf } from '../../book/course/report.js'
-import { solutionOf } from '../../book/course/subjects.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { allChapters, getChapter } from './chapters.js'
-import { Checkout } from './checkout.js'
+import { reportOf } from '../../book/course/report.ts'
+import { solutionOf } from '../../book/course/subjects.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { allChapters, getChapter } from './chapters.ts'
+import { Checkout } from './checkout.ts'
 
 const readPage = (name: string): string => readFileSync(`book/src/${name}`, 'utf8')
 const findAll = (text: string, pattern: RegExp): string[] => [...(text.match(pattern) ?? [])]

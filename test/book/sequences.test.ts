@@ -3,9 +3,9 @@
  * figures again cannot silently change that.
  */
 import { expect, test } from '@jest/globals'
-import { SEQUENCES } from '../../book/course/sequences/scenarios.js'
-import type { Arrow, Note } from '../../book/course/sequences/trace.js'
-import { assertDefined } from '../../src/base/assert.js'
+import { SEQUENCES } from '../../book/course/sequences/scenarios.ts'
+import type { Arrow, Note } from '../../book/course/sequences/trace.ts'
+import { assertDefined } from '../../src/base/assert.ts'
 
 /** The steps that the text mentions, in order. An `x` follows a node that missed the message. */
 const DESCRIBED_STEPS = {

@@ -1,10 +1,10 @@
 /** Checks what `npm run mine -- up` shows of a ring change. */
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
-import { firstRing, wordOf, type Ring } from '../../book/course/given/agreed.js'
-import { nextRing } from '../../book/course/solution/plan.js'
-import { describeEvent, drawRing } from '../../book/course/terminal.js'
-import { assertDefined } from '../../src/base/assert.js'
+import { firstRing, wordOf, type Ring } from '../../book/course/given/agreed.ts'
+import { nextRing } from '../../book/course/solution/plan.ts'
+import { describeEvent, drawRing } from '../../book/course/terminal.ts'
+import { assertDefined } from '../../src/base/assert.ts'
 
 test('chapter 24 shows the ring that is drawn after n4 has left and joined again', () => {
   const apply = (ring: Ring, to: 'in' | 'out', number: number): Ring =>

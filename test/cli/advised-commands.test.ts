@@ -4,21 +4,21 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import type { Command } from 'commander'
-import { findApiFlag, createCommandStyle } from '../../src/cli/client/command-style.js'
-import { liveSettings } from '../../src/agent/configuration/live-settings.js'
-import { apiOption } from '../../src/cli/query-options.js'
-import { createAdvice, toApiStep } from '../../src/base/advice.js'
+import { findApiFlag, createCommandStyle } from '../../src/cli/client/command-style.ts'
+import { liveSettings } from '../../src/agent/configuration/live-settings.ts'
+import { apiOption } from '../../src/cli/query-options.ts'
+import { createAdvice, toApiStep } from '../../src/base/advice.ts'
 import {
   command as advise,
   msg,
   remoteCommand,
   renderMessage,
   type MessageText,
-} from '../../src/base/message.js'
-import { resolveTargetUrl } from '../../src/cli/client/target.js'
-import { buildProgram } from '../../src/cli/program.js'
-import { runCli } from '../../src/cli/run.js'
-import { until } from '../harness/until.js'
+} from '../../src/base/message.ts'
+import { resolveTargetUrl } from '../../src/cli/client/target.ts'
+import { buildProgram } from '../../src/cli/program.ts'
+import { runCli } from '../../src/cli/run.ts'
+import { until } from '../harness/until.ts'
 import {
   clusterStatus,
   FakeContext,
@@ -26,9 +26,9 @@ import {
   sendJson,
   nodeStatus,
   withServer,
-} from './fake-context.js'
-import { HEALTHY_DOCTOR, IDLE_MOVES } from './idle-responses.js'
-import { getAdviceMessage } from '../../src/client/received-advice.js'
+} from './fake-context.ts'
+import { HEALTHY_DOCTOR, IDLE_MOVES } from './idle-responses.ts'
+import { getAdviceMessage } from '../../src/client/received-advice.ts'
 
 const program = buildProgram(new FakeContext())
 const renderAdvice = (text: MessageText, api?: string): string =>

@@ -1,9 +1,9 @@
 /** How the command's views show application hosts. */
 import { expect, test } from '@jest/globals'
-import { formatStatus, formatStatusSummary } from '../../src/cli/layout/status.js'
-import { createHostFilter } from '../../src/cli/queries/selection.js'
-import { listPresentNodes } from '../../src/features/monitoring/cli/top-nodes.js'
-import { clusterStatus, nodeStatus } from './fake-context.js'
+import { formatStatus, formatStatusSummary } from '../../src/cli/layout/status.ts'
+import { createHostFilter } from '../../src/cli/queries/selection.ts'
+import { listPresentNodes } from '../../src/features/monitoring/cli/top-nodes.ts'
+import { clusterStatus, nodeStatus } from './fake-context.ts'
 
 const member = nodeStatus(1)
 const host = nodeStatus(2, { name: 'web7', state: 'joining', standby: true, applicationHost: true })

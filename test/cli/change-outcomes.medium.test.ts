@@ -1,19 +1,19 @@
 /** `--wait`, `murmur wait` and `--if-needed` agree on what became of a change, and say what it risks. */
 import { afterEach, expect, test } from '@jest/globals'
-import { at } from '../../src/base/assert.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { bootstrapDatacenters } from '../cluster/simulated/datacenter-helpers.js'
-import { diagnoseAt } from '../cluster/simulated/doctor-helpers.js'
+import { at } from '../../src/base/assert.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { bootstrapDatacenters } from '../cluster/simulated/datacenter-helpers.ts'
+import { diagnoseAt } from '../cluster/simulated/doctor-helpers.ts'
 import {
   getRingRecord,
   getRingView,
   listRingMembers,
   startJoiningHost,
   submitChange,
-} from '../cluster/simulated/ring-helpers.js'
-import { until } from '../harness/until.js'
-import { FakeContext } from './fake-context.js'
-import { ScriptedCluster } from './scripted-cluster.js'
+} from '../cluster/simulated/ring-helpers.ts'
+import { until } from '../harness/until.ts'
+import { FakeContext } from './fake-context.ts'
+import { ScriptedCluster } from './scripted-cluster.ts'
 
 let cluster: ScriptedCluster
 afterEach(() => cluster.close())

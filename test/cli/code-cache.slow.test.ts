@@ -6,8 +6,8 @@ import { chmodSync, chownSync, cpSync, existsSync, mkdtempSync, readFileSync } f
 import { mkdirSync, readdirSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import { ensureBuilt } from '../harness/built.js'
-import { TEST_TIMEOUT_MS } from '../harness/until.js'
+import { ensureBuilt } from '../harness/built.ts'
+import { TEST_TIMEOUT_MS } from '../harness/until.ts'
 
 const OTHER_USER = 65534
 /** Prints which form of the agent has called it. */

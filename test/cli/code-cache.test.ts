@@ -5,9 +5,9 @@ import { chmodSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, renameSyn
 import { rmSync, statSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { assertDefined } from '../../src/base/assert.js'
-import { CachedScript } from '../../src/cli/code-cache/cached-script.js'
-import { StartMarker } from '../../src/cli/code-cache/start-marker.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { CachedScript } from '../../src/cli/code-cache/cached-script.ts'
+import { StartMarker } from '../../src/cli/code-cache/start-marker.ts'
 
 let folder = ''
 let script = ''

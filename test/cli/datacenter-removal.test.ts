@@ -1,21 +1,21 @@
 /** Runs `murmur datacenter remove` against the API of a simulated node. */
 import { expect, test } from '@jest/globals'
 // Imported up front, because on a busy machine a lazy import can outlast the timeout of a command.
-import '../../src/agent/api/datacenter-removal.js'
-import { openApi } from '../../src/agent/api/server.js'
-import { runCli } from '../../src/cli/run.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { createVirtualAgentSources } from '../agent/virtual-agent.js'
-import { nth } from '../gossip/simulated/cluster-helpers.js'
-import { bootstrapDatacenters } from '../cluster/simulated/datacenter-helpers.js'
+import '../../src/agent/api/datacenter-removal.ts'
+import { openApi } from '../../src/agent/api/server.ts'
+import { runCli } from '../../src/cli/run.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { createVirtualAgentSources } from '../agent/virtual-agent.ts'
+import { nth } from '../gossip/simulated/cluster-helpers.ts'
+import { bootstrapDatacenters } from '../cluster/simulated/datacenter-helpers.ts'
 import {
   getRingRecord,
   getRingView,
   listRingMembers,
   submitChange,
   waitForRingRecord,
-} from '../cluster/simulated/ring-helpers.js'
-import { FakeContext } from './fake-context.js'
+} from '../cluster/simulated/ring-helpers.ts'
+import { FakeContext } from './fake-context.ts'
 
 test('datacenter remove names what stops it, previews as JSON, and removes further lost nodes', async () => {
   const { world, hostsIn } = bootstrapDatacenters({ dc1: 2, dc2: 2 })

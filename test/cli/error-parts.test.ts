@@ -1,9 +1,9 @@
 /** A command in the message of an agent's error reaches the user as a value, and not as a sentence. */
 import { expect, test } from '@jest/globals'
-import { createErrorBody } from '../../src/agent/api/error-response.js'
-import { command, msg } from '../../src/base/message.js'
-import { runCli } from '../../src/cli/run.js'
-import { FakeContext, sendJson, withServer } from './fake-context.js'
+import { createErrorBody } from '../../src/agent/api/error-response.ts'
+import { command, msg } from '../../src/base/message.ts'
+import { runCli } from '../../src/cli/run.ts'
+import { FakeContext, sendJson, withServer } from './fake-context.ts'
 
 test("a command in an error gets the user's --api, and a text that looks like one does not", async () => {
   const body = createErrorBody('ring.none', msg`See ${command('moves')} on \`murmur ring\`.`, '')

@@ -1,6 +1,6 @@
 /** Tests the advice of a command that cannot reach its agent. */
 import { expect, test } from '@jest/globals'
-import { AgentUnreachable } from '../../src/cli/failure.js'
+import { AgentUnreachable } from '../../src/cli/failure.ts'
 
 const getAdvice = (url: string): string =>
   new AgentUnreachable(url, 'Cannot reach it').toErrorObject().next

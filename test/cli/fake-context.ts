@@ -4,8 +4,8 @@
  */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { Readable, type Writable } from 'node:stream'
-import type { ClusterStatus, NodeStatus } from '../../src/reports/status.js'
-import type { Output, CommandContext } from '../../src/cli/command-context.js'
+import type { ClusterStatus, NodeStatus } from '../../src/reports/status.ts'
+import type { Output, CommandContext } from '../../src/cli/command-context.ts'
 
 export class FakeOutput implements Output {
   /** Everything written so far; bounded by what one test writes. */

@@ -4,9 +4,9 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import type { ServerResponse } from 'node:http'
-import { followAgent } from '../../src/cli/client/follow.js'
-import { EventParser } from '../../src/client/event-parser.js'
-import { sendJson, withServer } from './fake-context.js'
+import { followAgent } from '../../src/cli/client/follow.ts'
+import { EventParser } from '../../src/client/event-parser.ts'
+import { sendJson, withServer } from './fake-context.ts'
 
 const STREAM =
   'id: 1-0\n: hello\n\nid: 1-1\nevent: a\ndata: {"x":1}\n\n' +

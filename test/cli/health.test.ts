@@ -1,7 +1,7 @@
 /** Tests `murmur health` and `murmur doctor --exit-code` against stub agents. */
 import { describe, expect, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { runCli } from '../../src/cli/run.js'
+import { runCli } from '../../src/cli/run.ts'
 import {
   clusterStatus,
   FakeContext,
@@ -9,8 +9,8 @@ import {
   sendJson,
   nodeStatus,
   withServer,
-} from './fake-context.js'
-import { HEALTHY_DOCTOR } from './idle-responses.js'
+} from './fake-context.ts'
+import { HEALTHY_DOCTOR } from './idle-responses.ts'
 
 async function runCommand(words: string): Promise<{ code: number; out: string; err: string }> {
   const context = new FakeContext()

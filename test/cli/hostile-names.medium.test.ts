@@ -7,12 +7,12 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
-import { runAgent, type Agent } from '../../src/compose/agent.js'
-import { configurationOf } from '../../src/agent/configuration/configuration.js'
-import { openLog } from '../../src/agent/events/agent-log.js'
-import { runCli } from '../../src/cli/run.js'
-import { awaitWithTimeout, until } from '../harness/until.js'
-import { FakeContext } from './fake-context.js'
+import { runAgent, type Agent } from '../../src/compose/agent.ts'
+import { configurationOf } from '../../src/agent/configuration/configuration.ts'
+import { openLog } from '../../src/agent/events/agent-log.ts'
+import { runCli } from '../../src/cli/run.ts'
+import { awaitWithTimeout, until } from '../harness/until.ts'
+import { FakeContext } from './fake-context.ts'
 
 const HOSTILE_NAME = 'n9\u001b[31m\u009b5m\u202e\nUN  forged-row'
 /** Matches any unescaped part of the name, including the forged row after the line break. */

@@ -3,33 +3,33 @@
  * fixed inputs.
  */
 import { describe, expect, test } from '@jest/globals'
-import type { Explanation, GossipMember, InfoResponse } from '../../src/client/response-schemas.js'
-import { formatClusterSettings, formatMoves } from '../../src/cli/layout/changes.js'
-import type { MovesResponse } from '../../src/client/change-schemas.js'
-import { formatEventLine } from '../../src/cli/layout/event.js'
-import { NodeNames, parseDisplayEvent } from '../../src/cli/layout/event-text.js'
-import { NO_COLOURS } from '../../src/cli/command-context.js'
+import type { Explanation, GossipMember, InfoResponse } from '../../src/client/response-schemas.ts'
+import { formatClusterSettings, formatMoves } from '../../src/cli/layout/changes.ts'
+import type { MovesResponse } from '../../src/client/change-schemas.ts'
+import { formatEventLine } from '../../src/cli/layout/event.ts'
+import { NodeNames, parseDisplayEvent } from '../../src/cli/layout/event-text.ts'
+import { NO_COLOURS } from '../../src/cli/command-context.ts'
 import {
   extendTrails,
   formatDetectorNotes,
   formatDetectorTable,
   formatNodetoolFailureDetector,
   type PhiTrails,
-} from '../../src/cli/layout/failure-detector.js'
-import { formatGossipInfo } from '../../src/cli/layout/gossip.js'
-import { formatInfo } from '../../src/cli/layout/info.js'
-import { formatReplicas } from '../../src/features/common/cli/replicas-layout.js'
-import { findSuspicionReports, formatExplanation } from '../../src/cli/layout/explanation.js'
-import { formatTable } from '../../src/cli/layout/table.js'
-import { compareNatural } from '../../src/base/natural-order.js'
+} from '../../src/cli/layout/failure-detector.ts'
+import { formatGossipInfo } from '../../src/cli/layout/gossip.ts'
+import { formatInfo } from '../../src/cli/layout/info.ts'
+import { formatReplicas } from '../../src/features/common/cli/replicas-layout.ts'
+import { findSuspicionReports, formatExplanation } from '../../src/cli/layout/explanation.ts'
+import { formatTable } from '../../src/cli/layout/table.ts'
+import { compareNatural } from '../../src/base/natural-order.ts'
 import {
   formatAge,
   formatClockTime,
   formatDateTime,
   formatElapsed,
-} from '../../src/cli/layout/time.js'
-import { makeHostId } from './fake-context.js'
-import { IDLE_MOVES } from './idle-responses.js'
+} from '../../src/cli/layout/time.ts'
+import { makeHostId } from './fake-context.ts'
+import { IDLE_MOVES } from './idle-responses.ts'
 
 function member(number: number, overrides: Partial<GossipMember> = {}): GossipMember {
   return {

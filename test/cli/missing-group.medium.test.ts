@@ -1,10 +1,10 @@
 /** A subcommand that is typed without its group is answered with the full command. */
 import { expect, test } from '@jest/globals'
 import type { Command } from 'commander'
-import { addSimulations } from '../../simulations/command/commands.js'
-import { buildProgram } from '../../src/cli/program.js'
-import { runCli } from '../../src/cli/run.js'
-import { FakeContext } from './fake-context.js'
+import { addSimulations } from '../../simulations/command/commands.ts'
+import { buildProgram } from '../../src/cli/program.ts'
+import { runCli } from '../../src/cli/run.ts'
+import { FakeContext } from './fake-context.ts'
 
 async function expectSuggestion(args: readonly string[], suggestion: string): Promise<void> {
   const context = new FakeContext()

@@ -13,8 +13,8 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { ensureBuilt } from '../harness/built.js'
-import { until } from '../harness/until.js'
+import { ensureBuilt } from '../harness/built.ts'
+import { until } from '../harness/until.ts'
 
 const canIsolate = spawnSync('unshare', ['--net', 'ip', 'link', 'set', 'lo', 'up']).status === 0
 const testInNamespace = canIsolate ? test : test.skip

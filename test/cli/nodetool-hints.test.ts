@@ -1,10 +1,10 @@
 /** Checks the hints and the migration table against the commands that nodetool really has. */
 import { readFileSync } from 'node:fs'
 import { expect, test } from '@jest/globals'
-import { FOREIGN_COMMANDS, NODETOOL_EQUIVALENTS } from '../../src/cli/foreign-equivalents.js'
-import { runCli } from '../../src/cli/run.js'
-import { FakeContext } from './fake-context.js'
-import { NODETOOL_NAMES } from './nodetool-names.js'
+import { FOREIGN_COMMANDS, NODETOOL_EQUIVALENTS } from '../../src/cli/foreign-equivalents.ts'
+import { runCli } from '../../src/cli/run.ts'
+import { FakeContext } from './fake-context.ts'
+import { NODETOOL_NAMES } from './nodetool-names.ts'
 
 const getFirstWord = (line: string): string => line.split(' ')[0] ?? ''
 

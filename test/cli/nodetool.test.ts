@@ -1,6 +1,6 @@
 /** Tests that `murmur nodetool status` prints nothing that nodetool 4 would not. */
 import { expect, test } from '@jest/globals'
-import { buildProgram } from '../../src/cli/program.js'
+import { buildProgram } from '../../src/cli/program.ts'
 import {
   clusterStatus,
   FakeContext,
@@ -8,7 +8,7 @@ import {
   nodeStatus,
   sendJson,
   withServer,
-} from './fake-context.js'
+} from './fake-context.ts'
 
 const STATUS = clusterStatus([
   nodeStatus(1, { address: '10.0.0.1:7946', owns: 0.5, services: [{ name: 'web', state: 'up' }] }),

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals'
-import { integerParser } from '../../src/cli/numbers.js'
+import { integerParser } from '../../src/cli/numbers.ts'
 
 test('integer flags accept every notation that the released --key-bytes accepted', () => {
   expect(['512', '  512', '512.0', '1e3', '0x200'].map(integerParser(0, 1000))).toEqual([

@@ -3,9 +3,9 @@ import { afterEach, expect, test } from '@jest/globals'
 import { once } from 'node:events'
 import { createServer, type RequestListener, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { callAgent, sendAgentRequest } from '../../src/cli/client/api.js'
-import { CommandFailure } from '../../src/cli/failure.js'
-import { readTextBody } from '../../src/client/request.js'
+import { callAgent, sendAgentRequest } from '../../src/cli/client/api.ts'
+import { CommandFailure } from '../../src/cli/failure.ts'
+import { readTextBody } from '../../src/client/request.ts'
 
 let server: Server
 

@@ -11,11 +11,11 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { listRunningAgents } from '../../src/features/local-cluster/cli/cluster.js'
-import { awaitWithTimeout, until } from '../harness/until.js'
-import { clusterStatus, sendJson, nodeStatus, withServer } from './fake-context.js'
-import { ensureBuilt, waitForExit, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
-import { HEALTHY_DOCTOR, IDLE_MOVES } from './idle-responses.js'
+import { listRunningAgents } from '../../src/features/local-cluster/cli/cluster.ts'
+import { awaitWithTimeout, until } from '../harness/until.ts'
+import { clusterStatus, sendJson, nodeStatus, withServer } from './fake-context.ts'
+import { ensureBuilt, waitForExit, freeBasePort, LiveCluster } from '../harness/live-cluster.ts'
+import { HEALTHY_DOCTOR, IDLE_MOVES } from './idle-responses.ts'
 
 let cluster: LiveCluster
 

@@ -1,16 +1,16 @@
 /** A script can repeat every ring command, and tell success from failure without reading English. */
 import { afterEach, describe, expect, jest, test } from '@jest/globals'
 import type { Command } from 'commander'
-import { World, type WorldOptions } from '../../simulations/engine/world.js'
-import { serveRepeatableChange } from '../../src/agent/api/if-needed.js'
-import { buildProgram } from '../../src/cli/program.js'
-import { runCli } from '../../src/cli/run.js'
-import { getCommandPath } from '../../src/cli/token-guard.js'
-import { Client } from '../../src/client/client.js'
-import { MAX_REQUESTS_PER_NODE } from '../../src/cluster/change-request.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { Node } from '../../src/node/node.js'
-import { createVirtualAgentSources } from '../agent/virtual-agent.js'
+import { World, type WorldOptions } from '../../simulations/engine/world.ts'
+import { serveRepeatableChange } from '../../src/agent/api/if-needed.ts'
+import { buildProgram } from '../../src/cli/program.ts'
+import { runCli } from '../../src/cli/run.ts'
+import { getCommandPath } from '../../src/cli/token-guard.ts'
+import { Client } from '../../src/client/client.ts'
+import { MAX_REQUESTS_PER_NODE } from '../../src/cluster/change-request.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { Node } from '../../src/node/node.ts'
+import { createVirtualAgentSources } from '../agent/virtual-agent.ts'
 import {
   getRingEpoch,
   getRingRecord,
@@ -19,10 +19,10 @@ import {
   partitionHosts,
   startJoiningHost,
   submitChange,
-} from '../cluster/simulated/ring-helpers.js'
-import { until } from '../harness/until.js'
-import { FakeContext } from './fake-context.js'
-import { runJson, ScriptedCluster } from './scripted-cluster.js'
+} from '../cluster/simulated/ring-helpers.ts'
+import { until } from '../harness/until.ts'
+import { FakeContext } from './fake-context.ts'
+import { runJson, ScriptedCluster } from './scripted-cluster.ts'
 
 let cluster = new ScriptedCluster(new World({ seed: 1 }))
 afterEach(() => cluster.close())

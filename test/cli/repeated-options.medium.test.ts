@@ -1,12 +1,12 @@
 /** Tests the warning about an option that takes one value and is given twice. */
 import { expect, test } from '@jest/globals'
 import type { Command, Option } from 'commander'
-import { addSimulations } from '../../simulations/command/commands.js'
-import { buildProgram } from '../../src/cli/program.js'
-import { listRepeatedOptions } from '../../src/cli/repeated-options.js'
-import { runCli } from '../../src/cli/run.js'
-import { getCommandPath } from '../../src/cli/token-guard.js'
-import { FakeContext } from './fake-context.js'
+import { addSimulations } from '../../simulations/command/commands.ts'
+import { buildProgram } from '../../src/cli/program.ts'
+import { listRepeatedOptions } from '../../src/cli/repeated-options.ts'
+import { runCli } from '../../src/cli/run.ts'
+import { getCommandPath } from '../../src/cli/token-guard.ts'
+import { FakeContext } from './fake-context.ts'
 
 /** Each option accepts one of these pairs, unless it lists its choices. */
 const VALUE_PAIRS = [

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { Session } from 'node:inspector'
 import { createServer, type AddressInfo } from 'node:net'
-import { callAgent } from '../../src/cli/client/api.js'
+import { callAgent } from '../../src/cli/client/api.ts'
 
 /** Accepts connections but never reads from them. */
 const agent = createServer({ pauseOnConnect: true })

@@ -1,30 +1,30 @@
 /** Checks `ring --draw` by measuring its picture, for rings that the planner has made. */
 import { expect, test } from '@jest/globals'
 import * as v from 'valibot'
-import { countOwnership, findIdealShares } from '../../simulations/swarm/ring/checkers/imbalance.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { assignColours, NODE_COLOURS } from '../../src/cli/layout/node-colours.js'
-import { drawRing, type RingDrawing } from '../../src/cli/layout/ring-drawing.js'
-import type { ColourDepth } from '../../src/cli/terminal/circle.js'
-import { visibleLength } from '../../src/cli/terminal/clip.js'
-import { responseSchemas } from '../../src/client/response-schemas.js'
-import { findKeyspace } from '../../src/cluster/keyspace.js'
-import { getAllocationReplication, getTokenRing } from '../../src/cluster/plan/layout.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { createRangesReport } from '../../src/reports/ranges.js'
-import { createRingStatus } from '../../src/reports/ring-status.js'
-import { getPlacement } from '../../src/ring/placement.js'
-import { simpleStrategy } from '../../src/ring/replication.js'
+import { countOwnership, findIdealShares } from '../../simulations/swarm/ring/checkers/imbalance.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { assignColours, NODE_COLOURS } from '../../src/cli/layout/node-colours.ts'
+import { drawRing, type RingDrawing } from '../../src/cli/layout/ring-drawing.ts'
+import type { ColourDepth } from '../../src/cli/terminal/circle.ts'
+import { visibleLength } from '../../src/cli/terminal/clip.ts'
+import { responseSchemas } from '../../src/client/response-schemas.ts'
+import { findKeyspace } from '../../src/cluster/keyspace.ts'
+import { getAllocationReplication, getTokenRing } from '../../src/cluster/plan/layout.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { createRangesReport } from '../../src/reports/ranges.ts'
+import { createRingStatus } from '../../src/reports/ring-status.ts'
+import { getPlacement } from '../../src/ring/placement.ts'
+import { simpleStrategy } from '../../src/ring/replication.ts'
 import {
   applyChanges,
   createJoiningNode,
   finishMoves,
   hostIdFor,
   withKeyspace,
-} from '../cluster/fixture.js'
-import { createGossipView, createMember } from '../cluster/views.js'
+} from '../cluster/fixture.ts'
+import { createGossipView, createMember } from '../cluster/views.ts'
 
 const CIRCLE_COLUMNS = 34
 const CIRCLE_ROWS = 17

@@ -3,14 +3,14 @@
  * `endpoints` and `describering`.
  */
 import { describe, expect, test } from '@jest/globals'
-import type { RingResponse } from '../../src/client/response-schemas.js'
+import type { RingResponse } from '../../src/client/response-schemas.ts'
 import {
   formatEndpoints,
   formatEndpointsNote,
   formatRanges,
   formatRing,
-} from '../../src/cli/layout/ring.js'
-import { makeHostId, nodeStatus } from './fake-context.js'
+} from '../../src/cli/layout/ring.ts'
+import { makeHostId, nodeStatus } from './fake-context.ts'
 
 type RingNode = RingResponse['nodes'][number]
 

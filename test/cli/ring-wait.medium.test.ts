@@ -3,14 +3,14 @@
  * failures.
  */
 import { expect, test } from '@jest/globals'
-import { ChangeTracker, type ChangeResult } from '../../src/client/change-tracker.js'
-import type { ChangeBody } from '../../src/client/request-schemas.js'
-import { AgentUnreachable, EXIT_FAILURE, EXIT_USAGE } from '../../src/cli/failure.js'
-import { runCli } from '../../src/cli/run.js'
-import { confirmVoidRequests } from '../../src/cli/changes/change-outcome.js'
-import { waitForRing } from '../../src/cli/changes/ring-wait.js'
-import { FakeContext, sendJson, withServer } from './fake-context.js'
-import { IDLE_MOVES } from './idle-responses.js'
+import { ChangeTracker, type ChangeResult } from '../../src/client/change-tracker.ts'
+import type { ChangeBody } from '../../src/client/request-schemas.ts'
+import { AgentUnreachable, EXIT_FAILURE, EXIT_USAGE } from '../../src/cli/failure.ts'
+import { runCli } from '../../src/cli/run.ts'
+import { confirmVoidRequests } from '../../src/cli/changes/change-outcome.ts'
+import { waitForRing } from '../../src/cli/changes/ring-wait.ts'
+import { FakeContext, sendJson, withServer } from './fake-context.ts'
+import { IDLE_MOVES } from './idle-responses.ts'
 
 /** The state that the stub agent reports at one poll. */
 interface PollState {

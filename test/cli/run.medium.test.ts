@@ -4,12 +4,12 @@
  */
 import { describe, expect, jest, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { addForeignCommands, MurmurProgram } from '../../src/cli/foreign-commands.js'
-import { FOREIGN_COMMANDS } from '../../src/cli/foreign-equivalents.js'
-import { buildProgram } from '../../src/cli/program.js'
-import { runCli } from '../../src/cli/run.js'
-import { until } from '../harness/until.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { addForeignCommands, MurmurProgram } from '../../src/cli/foreign-commands.ts'
+import { FOREIGN_COMMANDS } from '../../src/cli/foreign-equivalents.ts'
+import { buildProgram } from '../../src/cli/program.ts'
+import { runCli } from '../../src/cli/run.ts'
+import { until } from '../harness/until.ts'
 import {
   FakeContext,
   clusterStatus,
@@ -17,7 +17,7 @@ import {
   sendJson,
   nodeStatus,
   withServer,
-} from './fake-context.js'
+} from './fake-context.ts'
 
 interface CliResult {
   readonly code: number

@@ -1,13 +1,13 @@
 /** Cases of `murmur wait` and `--if-needed` in which a script would act on a false success. */
 import { expect, test } from '@jest/globals'
-import { createChangeRequest, type RingChange } from '../../src/cluster/change-request.js'
-import { findRepetition } from '../../src/cluster/changes/requests/repeated-change.js'
-import { createMove } from '../../src/cluster/plan/membership.js'
-import type { RingRecord } from '../../src/cluster/record/record.js'
-import { findChangeState } from '../../src/reports/change-state.js'
-import type { RingView } from '../../src/reports/ring-view.js'
-import { bootstrapRing, hostIdFor } from '../cluster/fixture.js'
-import { ScriptedCluster } from './scripted-cluster.js'
+import { createChangeRequest, type RingChange } from '../../src/cluster/change-request.ts'
+import { findRepetition } from '../../src/cluster/changes/requests/repeated-change.ts'
+import { createMove } from '../../src/cluster/plan/membership.ts'
+import type { RingRecord } from '../../src/cluster/record/record.ts'
+import { findChangeState } from '../../src/reports/change-state.ts'
+import type { RingView } from '../../src/reports/ring-view.ts'
+import { bootstrapRing, hostIdFor } from '../cluster/fixture.ts'
+import { ScriptedCluster } from './scripted-cluster.ts'
 
 const ring = bootstrapRing('n1', 'n2', 'n3')
 

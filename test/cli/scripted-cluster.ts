@@ -4,26 +4,26 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
-import type { VirtualHost } from '../../simulations/engine/host.js'
-import type { World, WorldOptions } from '../../simulations/engine/world.js'
-import { getRecentActivity } from '../../src/agent/api/ring-reports.js'
-import { openApi, type Api } from '../../src/agent/api/server.js'
-import { LiveSettings } from '../../src/agent/configuration/live-settings.js'
-import type { AgentSources } from '../../src/agent/feature.js'
-import { assert, assertDefined } from '../../src/base/assert.js'
-import { runCli } from '../../src/cli/run.js'
-import { Node } from '../../src/node/node.js'
-import { SafeStop } from '../../src/stops/safe-stop.js'
-import { createVirtualAgentSources } from '../agent/virtual-agent.js'
+import type { VirtualHost } from '../../simulations/engine/host.ts'
+import type { World, WorldOptions } from '../../simulations/engine/world.ts'
+import { getRecentActivity } from '../../src/agent/api/ring-reports.ts'
+import { openApi, type Api } from '../../src/agent/api/server.ts'
+import { LiveSettings } from '../../src/agent/configuration/live-settings.ts'
+import type { AgentSources } from '../../src/agent/feature.ts'
+import { assert, assertDefined } from '../../src/base/assert.ts'
+import { runCli } from '../../src/cli/run.ts'
+import { Node } from '../../src/node/node.ts'
+import { SafeStop } from '../../src/stops/safe-stop.ts'
+import { createVirtualAgentSources } from '../agent/virtual-agent.ts'
 import {
   bootstrapCluster,
   createShopKeyspace,
   getRingView,
   isRingStable,
   startJoiningHost,
-} from '../cluster/simulated/ring-helpers.js'
-import { until } from '../harness/until.js'
-import { FakeContext } from './fake-context.js'
+} from '../cluster/simulated/ring-helpers.ts'
+import { until } from '../harness/until.ts'
+import { FakeContext } from './fake-context.ts'
 
 const Output = v.looseObject({ ids: v.optional(v.array(v.string()), []) })
 const Failure = v.strictObject({

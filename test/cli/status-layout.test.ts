@@ -3,11 +3,11 @@
  * additional summary line.
  */
 import { describe, expect, test } from '@jest/globals'
-import { formatLoad, formatStatus, formatStatusSummary } from '../../src/cli/layout/status.js'
-import { NO_COLOURS } from '../../src/cli/command-context.js'
-import { formatStatusForOutput, formatFittedStatus } from '../../src/cli/layout/fitted-status.js'
-import { renderLiveView } from '../../src/cli/layout/live-view.js'
-import { clusterStatus, makeHostId, nodeStatus } from './fake-context.js'
+import { formatLoad, formatStatus, formatStatusSummary } from '../../src/cli/layout/status.ts'
+import { NO_COLOURS } from '../../src/cli/command-context.ts'
+import { formatStatusForOutput, formatFittedStatus } from '../../src/cli/layout/fitted-status.ts'
+import { renderLiveView } from '../../src/cli/layout/live-view.ts'
+import { clusterStatus, makeHostId, nodeStatus } from './fake-context.ts'
 
 describe('status', () => {
   test('prints the header, the legend and one aligned row per node', () => {

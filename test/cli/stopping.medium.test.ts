@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { runCli } from '../../src/cli/run.js'
-import { FakeContext, makeHostId, sendJson, withServer } from './fake-context.js'
+import { runCli } from '../../src/cli/run.ts'
+import { FakeContext, makeHostId, sendJson, withServer } from './fake-context.ts'
 
 const reasons = [{ code: 'ring.frozen', what: 'the ring would be frozen' }]
 

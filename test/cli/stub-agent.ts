@@ -1,6 +1,6 @@
 /** A stub of the agent's HTTP API that grants locks and emits events on demand. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import { sendJson } from './fake-context.js'
+import { sendJson } from './fake-context.ts'
 
 /** Treats all lock names as one lock, and grants it in request order. */
 export class StubAgent {

@@ -1,7 +1,7 @@
 /** Tests `murmur tag` and the `--tag` and `--state` filters of `status` against a stub agent. */
 import { expect, test } from '@jest/globals'
-import { runCli } from '../../src/cli/run.js'
-import { clusterStatus, FakeContext, sendJson, nodeStatus, withServer } from './fake-context.js'
+import { runCli } from '../../src/cli/run.ts'
+import { clusterStatus, FakeContext, sendJson, nodeStatus, withServer } from './fake-context.ts'
 
 const status = clusterStatus([
   nodeStatus(1, { tags: { role: 'db', zone: 'a' } }),

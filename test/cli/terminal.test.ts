@@ -2,12 +2,12 @@
  * Tests terminal output: clipping and wrapping by visible width, and incremental screen updates.
  */
 import { describe, expect, jest, test } from '@jest/globals'
-import { clip, visibleLength, wrap } from '../../src/cli/terminal/clip.js'
-import { Screen, diffScreen } from '../../src/cli/terminal/screen.js'
-import { formatPaddedTable } from '../../src/cli/layout/table.js'
-import { renderLiveView } from '../../src/cli/layout/live-view.js'
-import { createProcessContext, NO_COLOURS } from '../../src/cli/command-context.js'
-import { FakeContext, clusterStatus, nodeStatus } from './fake-context.js'
+import { clip, visibleLength, wrap } from '../../src/cli/terminal/clip.ts'
+import { Screen, diffScreen } from '../../src/cli/terminal/screen.ts'
+import { formatPaddedTable } from '../../src/cli/layout/table.ts'
+import { renderLiveView } from '../../src/cli/layout/live-view.ts'
+import { createProcessContext, NO_COLOURS } from '../../src/cli/command-context.ts'
+import { FakeContext, clusterStatus, nodeStatus } from './fake-context.ts'
 
 const RED = '\u001b[31m'
 const RESET_COLOUR = '\u001b[39m'

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals'
-import { createWaitDisplay } from '../../src/cli/changes/wait-display.js'
-import { FakeContext } from './fake-context.js'
-import { IDLE_MOVES } from './idle-responses.js'
+import { createWaitDisplay } from '../../src/cli/changes/wait-display.ts'
+import { FakeContext } from './fake-context.ts'
+import { IDLE_MOVES } from './idle-responses.ts'
 
 /** Shows polls in a terminal. Each has an epoch, a stage, and the progress of each receiving node. */
 function showPolls(polls: readonly (readonly [number, string, Record<string, number>])[]): string {

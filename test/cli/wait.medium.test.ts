@@ -1,10 +1,10 @@
 /** `murmur wait` succeeds only for what has happened, at any member and at any later time. */
 import { afterEach, expect, test } from '@jest/globals'
-import { getRingRecord, getRingView, startJoiningHost } from '../cluster/simulated/ring-helpers.js'
-import { freePort } from '../harness/ports.js'
-import { until } from '../harness/until.js'
-import { FakeContext } from './fake-context.js'
-import { ScriptedCluster } from './scripted-cluster.js'
+import { getRingRecord, getRingView, startJoiningHost } from '../cluster/simulated/ring-helpers.ts'
+import { freePort } from '../harness/ports.ts'
+import { until } from '../harness/until.ts'
+import { FakeContext } from './fake-context.ts'
+import { ScriptedCluster } from './scripted-cluster.ts'
 
 let cluster: ScriptedCluster
 afterEach(() => cluster.close())

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
-import { watchView, type ViewLoader } from '../../src/cli/queries/watch-view.js'
-import { FakeContext } from './fake-context.js'
+import { watchView, type ViewLoader } from '../../src/cli/queries/watch-view.ts'
+import { FakeContext } from './fake-context.ts'
 
 beforeEach(() => void jest.useFakeTimers())
 afterEach(() => void jest.useRealTimers())

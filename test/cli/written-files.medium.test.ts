@@ -7,23 +7,23 @@ import { afterAll, beforeEach, describe, expect, test } from '@jest/globals'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { openCertificate } from '../../src/features/security/api/certificate.js'
-import { parseGrants } from '../../src/features/security/api/grants.js'
+import { openCertificate } from '../../src/features/security/api/certificate.ts'
+import { parseGrants } from '../../src/features/security/api/grants.ts'
 import {
   MAX_CONFIGURATION_BYTES,
   readBoundedFile,
-} from '../../src/agent/configuration/configuration-file.js'
+} from '../../src/agent/configuration/configuration-file.ts'
 import {
   loadConfiguration,
   type ConfigurationResult,
-} from '../../src/agent/configuration/configuration.js'
-import { openKeyring } from '../../src/agent/disk/keyring-file.js'
-import { decodeTextFile } from '../../src/client/text-encoding.js'
-import { runCli } from '../../src/cli/run.js'
-import { readUserToken, TOKEN_VARIABLE } from '../../src/client/user-token.js'
-import { initialPem } from '../features/security/api/certificates.js'
-import { FakeContext } from './fake-context.js'
-import { createTestScope } from '../agent/test-scope.js'
+} from '../../src/agent/configuration/configuration.ts'
+import { openKeyring } from '../../src/agent/disk/keyring-file.ts'
+import { decodeTextFile } from '../../src/client/text-encoding.ts'
+import { runCli } from '../../src/cli/run.ts'
+import { readUserToken, TOKEN_VARIABLE } from '../../src/client/user-token.ts'
+import { initialPem } from '../features/security/api/certificates.ts'
+import { FakeContext } from './fake-context.ts'
+import { createTestScope } from '../agent/test-scope.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-written-'))
 const file = (name: string): string => join(folder, name)

@@ -2,7 +2,7 @@
  * Tests how a user-supplied agent address is normalized to a URL, and which inputs are rejected.
  */
 import { expect, test } from '@jest/globals'
-import { parseAgentUrl } from '../../src/client/address.js'
+import { parseAgentUrl } from '../../src/client/address.ts'
 
 test.each([
   ['localhost', 'http://localhost:7980'],

@@ -1,7 +1,7 @@
 /** Tests that the client sends what a JavaScript caller has passed, or nothing. */
 import { expect, test } from '@jest/globals'
 import { runInNewContext } from 'node:vm'
-import { Client } from '../../src/client/index.js'
+import { Client } from '../../src/client/index.ts'
 
 const WRITTEN = { keyspace: 'k', key: 'x', level: 'ONE', stamp: '1.0@a', seen: '1.0', missed: [] }
 

@@ -1,7 +1,7 @@
 /** Tests which later request the tracker takes for a reissue of its own. */
 import { expect, test } from '@jest/globals'
-import { ChangeTracker } from '../../src/client/change-tracker.js'
-import { IDLE_MOVES } from '../cli/idle-responses.js'
+import { ChangeTracker } from '../../src/client/change-tracker.ts'
+import { IDLE_MOVES } from '../cli/idle-responses.ts'
 
 const STAMP = 1_790_000_000_000
 

@@ -4,9 +4,9 @@
  */
 import { expect, jest, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { API_METADATA_KEY } from '../../src/base/metadata-keys.js'
-import { HOST_ID_HEADER } from '../../src/client/identity-headers.js'
-import { Client } from '../../src/client/index.js'
+import { API_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { HOST_ID_HEADER } from '../../src/client/identity-headers.ts'
+import { Client } from '../../src/client/index.ts'
 
 /**
  * How a stub agent responds to a row request: success, an HTTP status with an error code, or a

@@ -1,9 +1,9 @@
 /** Creates a keyspace on real agents, as an application does at its start. */
 import { expect, jest, test } from '@jest/globals'
-import { Client } from '../../src/client/client.js'
-import { DROP_WAIT_MS } from '../../src/client/keyspace-drop.js'
-import { setUpAgentFixture } from '../agent/agent-fixture.js'
-import { until } from '../harness/until.js'
+import { Client } from '../../src/client/client.ts'
+import { DROP_WAIT_MS } from '../../src/client/keyspace-drop.ts'
+import { setUpAgentFixture } from '../agent/agent-fixture.ts'
+import { until } from '../harness/until.ts'
 
 const { start } = setUpAgentFixture({ api: '127.0.0.1:0', proposerDelay: 100, expect: 2 })
 

@@ -1,7 +1,7 @@
 /** Tests for how long the client believes that it holds a lock, in virtual time. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
-import { Client } from '../../src/client/index.js'
-import { HEARTBEAT_TIMEOUT_MS, readHostClock } from '../../src/client/lock-deadline.js'
+import { Client } from '../../src/client/index.ts'
+import { HEARTBEAT_TIMEOUT_MS, readHostClock } from '../../src/client/lock-deadline.ts'
 
 const LEASE_MS = 7000
 const BEAT_MS = 300

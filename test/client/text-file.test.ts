@@ -8,7 +8,7 @@ import {
   describePastedText,
   encodeAppendedLine,
   decodeTextFile,
-} from '../../src/client/text-encoding.js'
+} from '../../src/client/text-encoding.ts'
 
 const TEXT = 'name: Zoë\nrack: r1\n'
 const utf16 = Buffer.from(TEXT, 'utf16le')

@@ -4,9 +4,9 @@ import dns from 'node:dns'
 import { once } from 'node:events'
 import { createServer, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { deferred } from '../../src/agent/system/deferred.js'
-import { Client, type ClientError, type ClientOptions } from '../../src/client/index.js'
-import { freeAddress } from '../harness/ports.js'
+import { deferred } from '../../src/agent/system/deferred.ts'
+import { Client, type ClientError, type ClientOptions } from '../../src/client/index.ts'
+import { freeAddress } from '../harness/ports.ts'
 
 const WRITTEN = { keyspace: 'k', key: 'x', level: 'ONE', stamp: '1.0@a', seen: '1.0', missed: [] }
 const servers: Server[] = []

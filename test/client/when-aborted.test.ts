@@ -1,8 +1,8 @@
 import { expect, jest, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { abortableSleep } from '../../src/client/when-aborted.js'
-import { withFakeTimers } from '../harness/fake-timers.js'
-import { anyCount } from '../harness/spans.js'
+import { abortableSleep } from '../../src/client/when-aborted.ts'
+import { withFakeTimers } from '../harness/fake-timers.ts'
+import { anyCount } from '../harness/spans.ts'
 
 test('a sleep lasts as long as requested, also beyond the longest delay of a timer', () =>
   withFakeTimers(async () => {

@@ -2,14 +2,14 @@
 import { expect, test } from '@jest/globals'
 import { setImmediate as nextTick } from 'node:timers/promises'
 import * as fc from 'fast-check'
-import { errorResponse } from '../../src/agent/api/error-response.js'
-import { HttpResponse } from '../../src/agent/api/http-response.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { startTimer } from '../../src/agent/system/clock.js'
-import { RowSlicer } from '../../src/features/kv/agent/row-slicer.js'
-import { ByteSemaphore } from '../../src/base/byte-semaphore.js'
-import { Client, ClientError } from '../../src/client/index.js'
-import { serveIndependentWrites } from '../../src/features/kv/agent/independent-writes.js'
+import { errorResponse } from '../../src/agent/api/error-response.ts'
+import { HttpResponse } from '../../src/agent/api/http-response.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { startTimer } from '../../src/agent/system/clock.ts'
+import { RowSlicer } from '../../src/features/kv/agent/row-slicer.ts'
+import { ByteSemaphore } from '../../src/base/byte-semaphore.ts'
+import { Client, ClientError } from '../../src/client/index.ts'
+import { serveIndependentWrites } from '../../src/features/kv/agent/independent-writes.ts'
 
 /** Serves merged writes without a memory limit. */
 async function serveWrites(

@@ -4,12 +4,12 @@
  */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { Bug, assertDefined } from '../../src/base/assert.js'
-import { assertTransition, RingAcceptor } from '../../src/cluster/changes/paxos/ring-acceptor.js'
-import { StaleDiskCheck } from '../../src/cluster/changes/stale-disks/stale-disk-check.js'
-import { NOTHING_RESTORED } from '../../src/cluster/changes/wire/durable-ring.js'
-import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
-import { hostIdFor, createPeers } from './fixture.js'
+import { Bug, assertDefined } from '../../src/base/assert.ts'
+import { assertTransition, RingAcceptor } from '../../src/cluster/changes/paxos/ring-acceptor.ts'
+import { StaleDiskCheck } from '../../src/cluster/changes/stale-disks/stale-disk-check.ts'
+import { NOTHING_RESTORED } from '../../src/cluster/changes/wire/durable-ring.ts'
+import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.ts'
+import { hostIdFor, createPeers } from './fixture.ts'
 
 const proposer = hostIdFor('n1')
 const ballot = { round: 1, proposer }

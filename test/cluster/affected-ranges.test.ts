@@ -4,23 +4,23 @@
  */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { at, assertDefined } from '../../src/base/assert.js'
-import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { at, assertDefined } from '../../src/base/assert.ts'
+import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
 import {
   majority,
   type RecordKeyspace,
   type Move,
   type RecordMember,
   type RingRecord,
-} from '../../src/cluster/record/record.js'
-import type { TokenAssignment } from '../../src/ring/member.js'
-import { Placement, getEffectiveLocation } from '../../src/ring/placement.js'
-import { Ring } from '../../src/ring/ring.js'
-import { sameToken, type Token } from '../../src/ring/token.js'
-import { anyClaims, anyReplication, anyToken } from '../ring/arbitrary.js'
-import { sample } from '../harness/soak.js'
-import { bootstrapRing } from './fixture.js'
+} from '../../src/cluster/record/record.ts'
+import type { TokenAssignment } from '../../src/ring/member.ts'
+import { Placement, getEffectiveLocation } from '../../src/ring/placement.ts'
+import { Ring } from '../../src/ring/ring.ts'
+import { sameToken, type Token } from '../../src/ring/token.ts'
+import { anyClaims, anyReplication, anyToken } from '../ring/arbitrary.ts'
+import { sample } from '../harness/soak.ts'
+import { bootstrapRing } from './fixture.ts'
 
 interface Case {
   readonly record: RingRecord

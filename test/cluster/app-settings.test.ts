@@ -1,11 +1,11 @@
 /** Tests validation and storage of user-defined `app.*` settings in the ring record. */
 import { describe, expect, test } from '@jest/globals'
-import { readReasons } from '../../src/cluster/record/record-reasons.js'
-import { diffCustomSettings, getCustomSettings } from '../../src/cluster/cluster-settings.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { decodeRecord } from '../../src/cluster/record/record-codec.js'
-import { applyChanges, createJoiningNode, planOutcome } from './fixture.js'
+import { readReasons } from '../../src/cluster/record/record-reasons.ts'
+import { diffCustomSettings, getCustomSettings } from '../../src/cluster/cluster-settings.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { decodeRecord } from '../../src/cluster/record/record-codec.ts'
+import { applyChanges, createJoiningNode, planOutcome } from './fixture.ts'
 
 const ring = createFirstRecord(
   ['n1', 'n2', 'n3'].map((name) => createJoiningNode(name, 8)),

@@ -3,15 +3,15 @@
  * node can produce.
  */
 import * as fc from 'fast-check'
-import { encodeUtf8 } from '../../src/base/utf8.js'
+import { encodeUtf8 } from '../../src/base/utf8.ts'
 import {
   createChangeRequest,
   type ChangeRequest,
   type JoiningNode,
   type RingChange,
-} from '../../src/cluster/change-request.js'
-import type { PlannerInputs } from '../../src/cluster/plan/plan.js'
-import type { RingMessageBody, RingMessage } from '../../src/cluster/changes/wire/message.js'
+} from '../../src/cluster/change-request.ts'
+import type { PlannerInputs } from '../../src/cluster/plan/plan.ts'
+import type { RingMessageBody, RingMessage } from '../../src/cluster/changes/wire/message.ts'
 import type {
   BannedNode,
   RecordKeyspace,
@@ -19,10 +19,10 @@ import type {
   Move,
   RecordMember,
   RingRecord,
-} from '../../src/cluster/record/record.js'
-import { hostIdFromWords, MAX_NAME_BYTES } from '../../src/gossip/identity.js'
-import type { Replication } from '../../src/ring/replication.js'
-import { compareTokens, sameToken, type Token } from '../../src/ring/token.js'
+} from '../../src/cluster/record/record.ts'
+import { hostIdFromWords, MAX_NAME_BYTES } from '../../src/gossip/identity.ts'
+import type { Replication } from '../../src/ring/replication.ts'
+import { compareTokens, sameToken, type Token } from '../../src/ring/token.ts'
 
 const uint32 = fc.nat(0xffffffff)
 const count = fc.nat(1_000_000)

@@ -5,20 +5,20 @@ import {
   findHighest,
   findIdealShares,
   measureImbalances,
-} from '../../simulations/swarm/ring/checkers/imbalance.js'
-import { judgeBalance } from '../../simulations/swarm/ring/checkers/ring-balance.js'
-import { at } from '../../src/base/assert.js'
-import { Random } from '../../src/base/random.js'
-import { isWorthRebalancing } from '../../src/cluster/changes/rules/auto-rebalance.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { getAllocationReplication, getTokenRing } from '../../src/cluster/plan/layout.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { checkRingBalance } from '../../src/features/doctor/core/ring-balance.js'
-import { getFairShares, getImbalance } from '../../src/ring/imbalance.js'
-import { getPlacement, type Placement } from '../../src/ring/placement.js'
-import { sample } from '../harness/soak.js'
-import { createJoiningNode, hostIdFor, planOutcome, withKeyspace } from './fixture.js'
-import { completeChange, drawRing, listOwners } from './random-rings.js'
+} from '../../simulations/swarm/ring/checkers/imbalance.ts'
+import { judgeBalance } from '../../simulations/swarm/ring/checkers/ring-balance.ts'
+import { at } from '../../src/base/assert.ts'
+import { Random } from '../../src/base/random.ts'
+import { isWorthRebalancing } from '../../src/cluster/changes/rules/auto-rebalance.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { getAllocationReplication, getTokenRing } from '../../src/cluster/plan/layout.ts'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { checkRingBalance } from '../../src/features/doctor/core/ring-balance.ts'
+import { getFairShares, getImbalance } from '../../src/ring/imbalance.ts'
+import { getPlacement, type Placement } from '../../src/ring/placement.ts'
+import { sample } from '../harness/soak.ts'
+import { createJoiningNode, hostIdFor, planOutcome, withKeyspace } from './fixture.ts'
+import { completeChange, drawRing, listOwners } from './random-rings.ts'
 
 const SEEDS = Array.from({ length: sample(1000, 50) }, (_, i) => i + 1)
 const REBALANCE = { kind: 'rebalance', bar: 1050 } as const

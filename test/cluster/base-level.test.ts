@@ -1,13 +1,13 @@
 /** Tests the records that follow one below the base level, and those that both releases build. */
 import { expect, test } from '@jest/globals'
-import { listOmittedByRecovery } from '../../src/cluster/changes/recovery/online-recovery.js'
-import { buildRecovery } from '../../src/cluster/changes/recovery/recovery.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { readReasons } from '../../src/cluster/record/record-reasons.js'
-import { applyChanges, createJoiningNode, hostIdFor, planChanges, planOutcome } from './fixture.js'
-import { STORED_LEVELS, storeAtLevel } from './stored-rings.js'
+import { listOmittedByRecovery } from '../../src/cluster/changes/recovery/online-recovery.ts'
+import { buildRecovery } from '../../src/cluster/changes/recovery/recovery.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { readReasons } from '../../src/cluster/record/record-reasons.ts'
+import { applyChanges, createJoiningNode, hostIdFor, planChanges, planOutcome } from './fixture.ts'
+import { STORED_LEVELS, storeAtLevel } from './stored-rings.ts'
 
 const SPECS = ['n1@dc1/a', 'n2@dc1/b', 'n3@dc2/a', 'n4@dc2/b', 'n5@dc2/c']
 const ring = createFirstRecord(

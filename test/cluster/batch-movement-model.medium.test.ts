@@ -12,7 +12,7 @@ import {
   TWO_JOIN,
   type BatchCase,
   type BatchScenario,
-} from './batch-movement-model.js'
+} from './batch-movement-model.ts'
 
 describe('a batch completes and loses no acknowledged write', () => {
   test.each<BatchCase>([

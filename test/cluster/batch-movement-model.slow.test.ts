@@ -11,7 +11,7 @@ import {
   TWO_JOIN,
   TWO_LEAVE,
   type BatchCase,
-} from './batch-movement-model.js'
+} from './batch-movement-model.ts'
 
 describe('a batch completes and loses no acknowledged write', () => {
   test.each<BatchCase>([

@@ -9,26 +9,26 @@
  * a node that applies a record sooner only rejects more requests. A node that dies is one that takes
  * no further step, so every death is covered too.
  */
-import { assertDefined, at } from '../../src/base/assert.js'
-import { planStreams } from '../../src/cluster/changes/streaming/batch-streams.js'
-import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { getReplicaPlan, type ReplicaSet } from '../../src/cluster/plan/replica-plan.js'
-import { checkBarrier } from '../../src/cluster/plan/barriers.js'
-import { NO_ABANDONED_NODES } from '../../src/cluster/plan/step.js'
-import { listMoveParts, listStreamIds } from '../../src/cluster/record/batch.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { getKeyspaceLabel, majority, type RingRecord } from '../../src/cluster/record/record.js'
-import type { RangeStreamTask } from '../../src/cluster/ring-event.js'
-import { hasPlanChangedSince } from '../../src/features/kv/core/requests/epoch-fence.js'
-import { rangeContains } from '../../src/ring/range.js'
+import { assertDefined, at } from '../../src/base/assert.ts'
+import { planStreams } from '../../src/cluster/changes/streaming/batch-streams.ts'
+import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { getReplicaPlan, type ReplicaSet } from '../../src/cluster/plan/replica-plan.ts'
+import { checkBarrier } from '../../src/cluster/plan/barriers.ts'
+import { NO_ABANDONED_NODES } from '../../src/cluster/plan/step.ts'
+import { listMoveParts, listStreamIds } from '../../src/cluster/record/batch.ts'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { getKeyspaceLabel, majority, type RingRecord } from '../../src/cluster/record/record.ts'
+import type { RangeStreamTask } from '../../src/cluster/ring-event.ts'
+import { hasPlanChangedSince } from '../../src/features/kv/core/requests/epoch-fence.ts'
+import { rangeContains } from '../../src/ring/range.ts'
 import {
   applyChanges,
   createAllAcks,
   createJoiningNode,
   hostIdFor,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 /** Nodes are numbered from 1. Each has one token, and they follow the row in this order. */
 type NodeNumber = number

@@ -1,16 +1,16 @@
 /** Tests how the planner starts batches of joins and leaves, and withdraws nodes from them. */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined, at } from '../../src/base/assert.js'
-import { createChangeRequest, type RingChange } from '../../src/cluster/change-request.js'
-import { planStreams } from '../../src/cluster/changes/streaming/batch-streams.js'
-import { findHeldRequests } from '../../src/cluster/changes/proposals/gathering.js'
-import { createChangePreview } from '../../src/cluster/changes/preview/dry-run.js'
-import { previewChange } from '../../src/cluster/changes/preview/preview.js'
-import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.js'
-import { getTokenRing } from '../../src/cluster/plan/layout.js'
-import { listMoveParts } from '../../src/cluster/record/batch.js'
-import { BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import { assertDefined, at } from '../../src/base/assert.ts'
+import { createChangeRequest, type RingChange } from '../../src/cluster/change-request.ts'
+import { planStreams } from '../../src/cluster/changes/streaming/batch-streams.ts'
+import { findHeldRequests } from '../../src/cluster/changes/proposals/gathering.ts'
+import { createChangePreview } from '../../src/cluster/changes/preview/dry-run.ts'
+import { previewChange } from '../../src/cluster/changes/preview/preview.ts'
+import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.ts'
+import { getTokenRing } from '../../src/cluster/plan/layout.ts'
+import { listMoveParts } from '../../src/cluster/record/batch.ts'
+import { BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
 import {
   applyChanges,
   bootstrapRing,
@@ -22,7 +22,7 @@ import {
   planChanges,
   planOutcome,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 const listNames = (from: number, to: number): string[] =>
   Array.from({ length: to - from + 1 }, (_, i) => `n${from + i}`)

@@ -5,7 +5,7 @@ import {
   INTENTS,
   judgeBootstrap,
   type FactKind,
-} from '../../src/cluster/bootstrap-verdict.js'
+} from '../../src/cluster/bootstrap-verdict.ts'
 
 /**
  * One letter for each of `INTENTS`: bootstrap, wait, yield (wait, and withdraw the offer) or refuse.

@@ -3,18 +3,18 @@
  * to two rings.
  */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import type { Effect, Ticket } from '../../src/base/machine.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import type { Effect, Ticket } from '../../src/base/machine.ts'
 import {
   encodeRingMessage,
   decodeRingMessage,
   type RingMessageBody,
-} from '../../src/cluster/changes/wire/message.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import type { VirtualHost } from '../../simulations/engine/host.js'
-import { World } from '../../simulations/engine/world.js'
-import { createJoiningNode } from './fixture.js'
+} from '../../src/cluster/changes/wire/message.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import type { VirtualHost } from '../../simulations/engine/host.ts'
+import { World } from '../../simulations/engine/world.ts'
+import { createJoiningNode } from './fixture.ts'
 
 /**
  * Six nodes that know each other through gossip and have no ring. The test then drives n1 directly.

@@ -1,14 +1,14 @@
 /** Tests the transfer of ring messages that exceed one frame. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import { ChunkedMessages } from '../../src/cluster/changes/paxos/chunked-messages.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { ChunkedMessages } from '../../src/cluster/changes/paxos/chunked-messages.ts'
 import {
   CHUNK_BYTES,
   type ReceivedMessage,
   type RingMessageOf,
-} from '../../src/cluster/changes/wire/message.js'
-import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
-import { hostIdFor } from './fixture.js'
+} from '../../src/cluster/changes/wire/message.ts'
+import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.ts'
+import { hostIdFor } from './fixture.ts'
 
 const STALL_TIMEOUT_MS = 1000
 const value = new Uint8Array(2 * CHUNK_BYTES + 10).map((_, i) => i % 251)

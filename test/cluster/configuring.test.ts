@@ -1,12 +1,12 @@
 /** Tests how the planner changes cluster settings, keyspace replication and the feature level. */
 import { describe, expect, test } from '@jest/globals'
-import { readReasons } from '../../src/cluster/record/record-reasons.js'
-import { parseClusterSettings } from '../../src/cluster/cluster-settings.js'
-import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { getTokenRing } from '../../src/cluster/plan/layout.js'
-import { Placement } from '../../src/ring/placement.js'
-import { networkTopologyStrategy, describeReplication } from '../../src/ring/replication.js'
+import { readReasons } from '../../src/cluster/record/record-reasons.ts'
+import { parseClusterSettings } from '../../src/cluster/cluster-settings.ts'
+import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { getTokenRing } from '../../src/cluster/plan/layout.ts'
+import { Placement } from '../../src/ring/placement.ts'
+import { networkTopologyStrategy, describeReplication } from '../../src/ring/replication.ts'
 import {
   applyChanges,
   createAllAcks,
@@ -16,7 +16,7 @@ import {
   createJoiningNode,
   planOutcome,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 const threeNodeRing = bootstrapRing('n1', 'n2', 'n3')
 const configure = (name: string, value: string) => ({ kind: 'configure', name, value }) as const

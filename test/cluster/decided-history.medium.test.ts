@@ -3,33 +3,33 @@
  * that look up requests in that history while older entries are evicted.
  */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import { withDefaults } from '../../src/base/settings.js'
-import { Random } from '../../src/base/random.js'
-import { RingConsensus } from '../../src/cluster/changes/ring-consensus.js'
-import { WallTime } from '../../src/gossip/table/wall-time.js'
-import { NOTHING_RESTORED, ringKeys } from '../../src/cluster/changes/wire/durable-ring.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { withDefaults } from '../../src/base/settings.ts'
+import { Random } from '../../src/base/random.ts'
+import { RingConsensus } from '../../src/cluster/changes/ring-consensus.ts'
+import { WallTime } from '../../src/gossip/table/wall-time.ts'
+import { NOTHING_RESTORED, ringKeys } from '../../src/cluster/changes/wire/durable-ring.ts'
 import {
   createChangeRequest,
   encodeChangeRequests,
   decodeChangeRequests,
   NO_AUTHOR,
-} from '../../src/cluster/change-request.js'
-import type { ChangeRequest, RingChange } from '../../src/cluster/change-request.js'
+} from '../../src/cluster/change-request.ts'
+import type { ChangeRequest, RingChange } from '../../src/cluster/change-request.ts'
 import {
   createVoterRollback,
   isExemptFromAutoReplace,
   createAutoReplaceExemption,
-} from '../../src/cluster/changes/requests/cancel-requests.js'
-import { ChangeRequests } from '../../src/cluster/changes/requests/requests.js'
-import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { MAX_RECORDED_DECISIONS } from '../../src/cluster/record/record.js'
-import { RingOutbox, type RingTask } from '../../src/cluster/changes/state/ring-outbox.js'
-import { ringSettings } from '../../src/cluster/ring-settings.js'
-import { VoterHighWaterMarks } from '../../src/cluster/changes/stale-disks/high-water-marks.js'
-import type { HostId } from '../../src/gossip/identity.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
+} from '../../src/cluster/changes/requests/cancel-requests.ts'
+import { ChangeRequests } from '../../src/cluster/changes/requests/requests.ts'
+import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.ts'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { MAX_RECORDED_DECISIONS } from '../../src/cluster/record/record.ts'
+import { RingOutbox, type RingTask } from '../../src/cluster/changes/state/ring-outbox.ts'
+import { ringSettings } from '../../src/cluster/ring-settings.ts'
+import { VoterHighWaterMarks } from '../../src/cluster/changes/stale-disks/high-water-marks.ts'
+import type { HostId } from '../../src/gossip/identity.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
 import {
   applyChanges,
   createAllAcks,
@@ -39,7 +39,7 @@ import {
   createJoiningNode,
   createPeers,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 const n1 = hostIdFor('n1')
 const n4 = hostIdFor('n4')

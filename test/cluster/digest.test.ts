@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { afterEach, expect, test } from '@jest/globals'
-import { Random } from '../../src/base/random.js'
-import { digestHex, setSha256Implementation } from '../../src/cluster/record/digest.js'
+import { Random } from '../../src/base/random.ts'
+import { digestHex, setSha256Implementation } from '../../src/cluster/record/digest.ts'
 
 afterEach(() => {
   setSha256Implementation(sha256)

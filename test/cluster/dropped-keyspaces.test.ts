@@ -1,13 +1,13 @@
 /** The evidence on which a store may delete a keyspace, for every short history of one name. */
 import { expect, test } from '@jest/globals'
-import { assertDefined, at } from '../../src/base/assert.js'
-import { findDrops, listDeletable } from '../../src/cluster/changes/streaming/dropped-keyspaces.js'
-import { DROPPED_KEYSPACES_SETTING } from '../../src/cluster/cluster-settings.js'
-import { computeEffect } from '../../src/cluster/plan/supersession.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
-import type { ChangeRequest, RingChange } from '../../src/cluster/change-request.js'
-import { applyChanges, bootstrapRing, hostIdFor, withKeyspace } from './fixture.js'
+import { assertDefined, at } from '../../src/base/assert.ts'
+import { findDrops, listDeletable } from '../../src/cluster/changes/streaming/dropped-keyspaces.ts'
+import { DROPPED_KEYSPACES_SETTING } from '../../src/cluster/cluster-settings.ts'
+import { computeEffect } from '../../src/cluster/plan/supersession.ts'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { getKeyspaceLabel } from '../../src/cluster/record/record.ts'
+import type { ChangeRequest, RingChange } from '../../src/cluster/change-request.ts'
+import { applyChanges, bootstrapRing, hostIdFor, withKeyspace } from './fixture.ts'
 
 const first = withKeyspace(bootstrapRing('n1'), 1)
 const { replication } = at(first.record.keyspaces, 0)

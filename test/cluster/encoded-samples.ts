@@ -4,32 +4,32 @@
  *
  * The sample names are the keys of `test/released/values-*.json`, so they are frozen.
  */
-import * as copies from '../../src/features/kv/core/streaming/streaming-codec.js'
-import { encodeJournalRecord } from '../../src/features/kv/core/streaming/streaming-journal.js'
-import { encodeRpcHandshake } from '../../src/features/common/agent/rpc/rpc-handshake.js'
+import * as copies from '../../src/features/kv/core/streaming/streaming-codec.ts'
+import { encodeJournalRecord } from '../../src/features/kv/core/streaming/streaming-journal.ts'
+import { encodeRpcHandshake } from '../../src/features/common/agent/rpc/rpc-handshake.ts'
 import {
   encodeShareRequest,
   encodeShareReply,
-} from '../../src/features/sharding/agent/share-messages.js'
-import { encodeCaughtUpGeneration } from '../../src/cluster/changes/wire/caught-up-metadata.js'
+} from '../../src/features/sharding/agent/share-messages.ts'
+import { encodeCaughtUpGeneration } from '../../src/cluster/changes/wire/caught-up-metadata.ts'
 import {
   encodeReplicaReply,
   encodeReplicaRequest,
-} from '../../src/features/kv/core/requests/request-codec.js'
-import { encodeRowVersion } from '../../src/features/kv/core/version.js'
-import { encodeGroupMemberships } from '../../src/features/sharding/agent/shard-assignment.js'
-import { encodeStreamProgress } from '../../src/cluster/changes/wire/streaming-metadata.js'
-import { encodeLoad } from '../../src/cluster/changes/wire/load-metadata.js'
-import { encodeNumberMetadata } from '../../src/features/kv/core/repair/cleanup-metadata.js'
-import { encodeHintTotals } from '../../src/features/kv/core/repair/hint-codec.js'
+} from '../../src/features/kv/core/requests/request-codec.ts'
+import { encodeRowVersion } from '../../src/features/kv/core/version.ts'
+import { encodeGroupMemberships } from '../../src/features/sharding/agent/shard-assignment.ts'
+import { encodeStreamProgress } from '../../src/cluster/changes/wire/streaming-metadata.ts'
+import { encodeLoad } from '../../src/cluster/changes/wire/load-metadata.ts'
+import { encodeNumberMetadata } from '../../src/features/kv/core/repair/cleanup-metadata.ts'
+import { encodeHintTotals } from '../../src/features/kv/core/repair/hint-codec.ts'
 import {
   encodeRepairRequest,
   encodeRepairResponse,
-} from '../../src/features/kv/core/repair/repair-messages.js'
-import { encodeRepairMetadata } from '../../src/reports/repair-metadata.js'
-import { encodeFindings } from '../../src/reports/findings-metadata.js'
-import { encodeMissedWrites } from '../../src/reports/missed-writes-metadata.js'
-import * as facts from '../../src/cluster/changes/wire/ring-metadata.js'
+} from '../../src/features/kv/core/repair/repair-messages.ts'
+import { encodeRepairMetadata } from '../../src/reports/repair-metadata.ts'
+import { encodeFindings } from '../../src/reports/findings-metadata.ts'
+import { encodeMissedWrites } from '../../src/reports/missed-writes-metadata.ts'
+import * as facts from '../../src/cluster/changes/wire/ring-metadata.ts'
 
 const hostA = '11111111-2222-4333-8444-555555555555'
 const hostB = 'aaaaaaaa-bbbb-4ccc-8ddd-eeeeeeeeeeee'

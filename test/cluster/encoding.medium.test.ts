@@ -5,25 +5,25 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { assertDefined } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.ts'
 import {
   restoreRing,
   ringKeys,
   encodeHighWaterMarks,
-} from '../../src/cluster/changes/wire/durable-ring.js'
-import { encodeChangeRequests, decodeChangeRequests } from '../../src/cluster/change-request.js'
+} from '../../src/cluster/changes/wire/durable-ring.ts'
+import { encodeChangeRequests, decodeChangeRequests } from '../../src/cluster/change-request.ts'
 import {
   isRingMessage,
   encodeRingMessage,
   decodeRingMessage,
-} from '../../src/cluster/changes/wire/message.js'
-import { encodeOrThrow } from '../../src/cluster/record/fields.js'
-import { RingRecord } from '../../src/cluster/record/record.js'
-import { encodeRecord, decodeRecord } from '../../src/cluster/record/record-codec.js'
-import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
-import { changeRequest, message, record } from './arbitrary.js'
-import { sample } from '../harness/soak.js'
-import { bootstrapRing, hostIdFor } from './fixture.js'
+} from '../../src/cluster/changes/wire/message.ts'
+import { encodeOrThrow } from '../../src/cluster/record/fields.ts'
+import { RingRecord } from '../../src/cluster/record/record.ts'
+import { encodeRecord, decodeRecord } from '../../src/cluster/record/record-codec.ts'
+import { decodeGossipMessage } from '../../src/gossip/wire/codec.ts'
+import { changeRequest, message, record } from './arbitrary.ts'
+import { sample } from '../harness/soak.ts'
+import { bootstrapRing, hostIdFor } from './fixture.ts'
 
 describe('ring record encoding', () => {
   test('round-trips, with the same digest', async () => {

@@ -1,7 +1,7 @@
 /** Joins and leaves that are requested together move little more data than they must. */
 import { expect, test } from '@jest/globals'
-import { Random } from '../../src/base/random.js'
-import { drawMixedChange, measureMixedChange, type Mix } from './mixed-changes.js'
+import { Random } from '../../src/base/random.ts'
+import { drawMixedChange, measureMixedChange, type Mix } from './mixed-changes.ts'
 
 function measure(mix: Mix, seed: number, isInTurn = false) {
   return measureMixedChange(drawMixedChange(Random.from(seed).fork(mix), mix), isInTurn)

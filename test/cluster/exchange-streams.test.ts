@@ -1,15 +1,15 @@
 /** Tests which ranges and tokens the joining nodes of an exchange get. */
 import { expect, test } from '@jest/globals'
-import { at } from '../../src/base/assert.js'
-import type { RingChange } from '../../src/cluster/change-request.js'
-import { planStreams } from '../../src/cluster/changes/streaming/batch-streams.js'
-import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { listMoveParts } from '../../src/cluster/record/batch.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { findRingMember } from '../../src/cluster/record/record.js'
-import { getTaskKey } from '../../src/cluster/ring-event.js'
-import { applyChanges, createJoiningNode, finishMoves, hostIdFor, withKeyspace } from './fixture.js'
+import { at } from '../../src/base/assert.ts'
+import type { RingChange } from '../../src/cluster/change-request.ts'
+import { planStreams } from '../../src/cluster/changes/streaming/batch-streams.ts'
+import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { listMoveParts } from '../../src/cluster/record/batch.ts'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { findRingMember } from '../../src/cluster/record/record.ts'
+import { getTaskKey } from '../../src/cluster/ring-event.ts'
+import { applyChanges, createJoiningNode, finishMoves, hostIdFor, withKeyspace } from './fixture.ts'
 
 const createNode = (spec: string) => createJoiningNode(spec)
 const createRing = (specs: string[]) => withKeyspace(createFirstRecord(specs.map(createNode), 0))

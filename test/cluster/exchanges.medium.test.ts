@@ -1,13 +1,13 @@
 /** Tests how the planner starts an exchange, and what remains of one after a cancellation. */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined, at } from '../../src/base/assert.js'
-import type { RingChange } from '../../src/cluster/change-request.js'
-import { findChangeRisks } from '../../src/cluster/changes/preview/change-risks.js'
-import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { listMoveParts } from '../../src/cluster/record/batch.js'
-import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { findRingMember, listNodeNames } from '../../src/cluster/record/record.js'
+import { assertDefined, at } from '../../src/base/assert.ts'
+import type { RingChange } from '../../src/cluster/change-request.ts'
+import { findChangeRisks } from '../../src/cluster/changes/preview/change-risks.ts'
+import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { listMoveParts } from '../../src/cluster/record/batch.ts'
+import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { findRingMember, listNodeNames } from '../../src/cluster/record/record.ts'
 import {
   applyChanges,
   createAllAcks,
@@ -17,7 +17,7 @@ import {
   listMemberStates,
   planChanges,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 const THREE = ['n1', 'n2', 'n3']
 const FIVE = [...THREE, 'n4', 'n5']

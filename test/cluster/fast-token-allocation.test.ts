@@ -3,11 +3,11 @@ import {
   getAllocationReplication,
   toRingMember,
   getTokenRing,
-} from '../../src/cluster/plan/layout.js'
-import { createJoiningMember } from '../../src/cluster/plan/membership.js'
-import { allocateTokens } from '../../src/ring/allocate.js'
-import { compareTokens } from '../../src/ring/token.js'
-import { applyChanges, bootstrapRing, createJoiningNode, withKeyspace } from './fixture.js'
+} from '../../src/cluster/plan/layout.ts'
+import { createJoiningMember } from '../../src/cluster/plan/membership.ts'
+import { allocateTokens } from '../../src/ring/allocate.ts'
+import { compareTokens } from '../../src/ring/token.ts'
+import { applyChanges, bootstrapRing, createJoiningNode, withKeyspace } from './fixture.ts'
 
 test('the planner uses fast token allocation', () => {
   const parent = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))

@@ -1,8 +1,8 @@
 /** Tests how the planner raises the fencing floor, and that no later record loses it. */
 import { expect, test } from '@jest/globals'
-import { planFencingFloor } from '../../src/cluster/plan/fencing-floor.js'
-import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { bootstrapRing, applyChanges, createAllAcks, hostIdFor } from './fixture.js'
+import { planFencingFloor } from '../../src/cluster/plan/fencing-floor.ts'
+import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { bootstrapRing, applyChanges, createAllAcks, hostIdFor } from './fixture.ts'
 
 const TIME = Date.UTC(2026, 2, 1)
 

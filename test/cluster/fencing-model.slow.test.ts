@@ -3,13 +3,13 @@
  * disks. See `fencing-model/explore.ts`.
  */
 import { describe, expect, test } from '@jest/globals'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { sample } from '../harness/soak.js'
-import { explore, type Scenario } from './fencing-model/explore.js'
-import type { ClientRequest } from './fencing-model/requests.js'
-import type { Topology } from './fencing-model/timeline.js'
-import { hostIdFor, createJoiningNode } from './fixture.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { sample } from '../harness/soak.ts'
+import { explore, type Scenario } from './fencing-model/explore.ts'
+import type { ClientRequest } from './fencing-model/requests.ts'
+import type { Topology } from './fencing-model/timeline.ts'
+import { hostIdFor, createJoiningNode } from './fixture.ts'
 
 const write = (token: number): ClientRequest => ({ kind: 'write', token, dc: 'dc1' })
 const remove = (token: number): ClientRequest => ({ kind: 'delete', token, dc: 'dc1' })

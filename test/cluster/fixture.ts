@@ -2,31 +2,31 @@
  * Helpers that build ring records for tests: bootstrap a ring from node names, run the planner on
  * changes, and stub gossip membership.
  */
-import { MemberLifetime } from '../../src/base/member-lifetime.js'
-import { assertDefined } from '../../src/base/assert.js'
+import { MemberLifetime } from '../../src/base/member-lifetime.ts'
+import { assertDefined } from '../../src/base/assert.ts'
 import {
   createChangeRequest,
   type JoiningNode,
   type RingChange,
-} from '../../src/cluster/change-request.js'
-import { Peers } from '../../src/cluster/changes/state/peers.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { getLockHandoverId } from '../../src/cluster/plan/lock-voter-reports.js'
+} from '../../src/cluster/change-request.ts'
+import { Peers } from '../../src/cluster/changes/state/peers.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { getLockHandoverId } from '../../src/cluster/plan/lock-voter-reports.ts'
 import {
   EMPTY_PLANNER_INPUTS,
   computePlan,
   type PlannerInputs,
-} from '../../src/cluster/plan/plan.js'
+} from '../../src/cluster/plan/plan.ts'
 import type {
   BlockedChange,
   DecidedRequest,
   PlannerResult,
-} from '../../src/cluster/plan/planner-result.js'
-import { getLastStreamId } from '../../src/cluster/record/batch.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import type { RingRecord } from '../../src/cluster/record/record.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
+} from '../../src/cluster/plan/planner-result.ts'
+import { getLastStreamId } from '../../src/cluster/record/batch.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import type { RingRecord } from '../../src/cluster/record/record.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
 
 /**
  * Creates a node from `NAME[@[DC/]RACK]`. `n7` has the host ID ...0007, `n7@rack2` is in rack2, and

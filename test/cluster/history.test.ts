@@ -3,12 +3,12 @@
  * only records that the hash chain verifies.
  */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import { restoreRing, ringKeys } from '../../src/cluster/changes/wire/durable-ring.js'
-import { RecordLog } from '../../src/cluster/changes/state/log.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
-import { applyChanges, bootstrapRing } from './fixture.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { restoreRing, ringKeys } from '../../src/cluster/changes/wire/durable-ring.ts'
+import { RecordLog } from '../../src/cluster/changes/state/log.ts'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.ts'
+import { applyChanges, bootstrapRing } from './fixture.ts'
 
 const LARGE_LIMITS = { historyEpochs: 100, historyBytes: 1_000_000 }
 

@@ -3,16 +3,16 @@
  * order and compares the replicas of every range after each step.
  */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import { Random } from '../../src/base/random.js'
-import { findConflictingMoves } from '../../src/cluster/plan/affected-ranges.js'
-import { applyRingChanges } from '../../src/cluster/plan/layout.js'
-import type { Member } from '../../src/ring/member.js'
-import { Placement } from '../../src/ring/placement.js'
-import { networkTopologyStrategy, type Replication } from '../../src/ring/replication.js'
-import { Ring, type PendingChange } from '../../src/ring/ring.js'
-import type { Token } from '../../src/ring/token.js'
-import { sample } from '../harness/soak.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { Random } from '../../src/base/random.ts'
+import { findConflictingMoves } from '../../src/cluster/plan/affected-ranges.ts'
+import { applyRingChanges } from '../../src/cluster/plan/layout.ts'
+import type { Member } from '../../src/ring/member.ts'
+import { Placement } from '../../src/ring/placement.ts'
+import { networkTopologyStrategy, type Replication } from '../../src/ring/replication.ts'
+import { Ring, type PendingChange } from '../../src/ring/ring.ts'
+import type { Token } from '../../src/ring/token.ts'
+import { sample } from '../harness/soak.ts'
 
 function drawRing(random: Random, nodes: number, racks: number): Ring {
   return Ring.of(

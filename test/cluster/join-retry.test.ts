@@ -1,16 +1,16 @@
 /** Which rollbacks of a join ban the joining node, at each stage of the movement. */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import { createChangeRequest, type ChangeRequest } from '../../src/cluster/change-request.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { createChangeRequest, type ChangeRequest } from '../../src/cluster/change-request.ts'
 import {
   createMoveAbort,
   createVoterRollback,
-} from '../../src/cluster/changes/requests/cancel-requests.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { createVoterPostponement } from '../../src/cluster/plan/join-retry.js'
-import { computePlan, EMPTY_PLANNER_INPUTS } from '../../src/cluster/plan/plan.js'
-import { listsAllBansSince, MAX_BANNED_NODES } from '../../src/cluster/plan/move-effects.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
+} from '../../src/cluster/changes/requests/cancel-requests.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { createVoterPostponement } from '../../src/cluster/plan/join-retry.ts'
+import { computePlan, EMPTY_PLANNER_INPUTS } from '../../src/cluster/plan/plan.ts'
+import { listsAllBansSince, MAX_BANNED_NODES } from '../../src/cluster/plan/move-effects.ts'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
 import {
   applyChanges,
   createAllAcks,
@@ -18,7 +18,7 @@ import {
   finishMoves,
   hostIdFor,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 function startJoin(stage: string) {
   const founders = ['n1', 'n2', 'n3'].map((name) => createJoiningNode(name, 4))

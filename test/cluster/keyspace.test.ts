@@ -1,9 +1,9 @@
 /** Tests the placement cache, which must be bounded because clients can request any replication. */
 import { expect, test } from '@jest/globals'
-import { getKeyspacePlacement, type Keyspace } from '../../src/cluster/keyspace.js'
-import { getTokenRing } from '../../src/cluster/plan/layout.js'
-import { simpleStrategy } from '../../src/ring/replication.js'
-import { bootstrapRing } from './fixture.js'
+import { getKeyspacePlacement, type Keyspace } from '../../src/cluster/keyspace.ts'
+import { getTokenRing } from '../../src/cluster/plan/layout.ts'
+import { simpleStrategy } from '../../src/ring/replication.ts'
+import { bootstrapRing } from './fixture.ts'
 
 test('the placement cache evicts old client-supplied replications and keeps those of the ring record', () => {
   const ring = getTokenRing(bootstrapRing('n1', 'n2', 'n3').record)

@@ -1,11 +1,11 @@
 /** Tests when a node gossips the size of its stored data, and how that value is encoded. */
 import { expect, test } from '@jest/globals'
-import { LOAD_METADATA_KEY } from '../../src/base/metadata-keys.js'
+import { LOAD_METADATA_KEY } from '../../src/base/metadata-keys.ts'
 import {
   shouldPublishLoad,
   encodeLoad,
   getMemberLoad,
-} from '../../src/cluster/changes/wire/load-metadata.js'
+} from '../../src/cluster/changes/wire/load-metadata.ts'
 
 test('the load is published initially, and again after it changes by more than 10%', () => {
   expect(shouldPublishLoad(undefined, 0)).toBe(true)

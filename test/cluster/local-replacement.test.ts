@@ -4,24 +4,24 @@
  * request involving the replaced node's datacenter.
  */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import type { ConsistencyLevel } from '../../src/base/consistency-level.js'
-import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { getReplicaPlan, type ReplicaSet } from '../../src/cluster/plan/replica-plan.js'
-import { checkBarrier } from '../../src/cluster/plan/barriers.js'
-import { NO_ABANDONED_NODES } from '../../src/cluster/plan/step.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { getKeyspaceLabel, type Move } from '../../src/cluster/record/record.js'
-import { getAckRequirements } from '../../src/features/kv/core/requests/consistency.js'
-import { selectNextSource } from '../../src/features/kv/core/streaming/source-selection.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import type { ConsistencyLevel } from '../../src/base/consistency-level.ts'
+import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { getReplicaPlan, type ReplicaSet } from '../../src/cluster/plan/replica-plan.ts'
+import { checkBarrier } from '../../src/cluster/plan/barriers.ts'
+import { NO_ABANDONED_NODES } from '../../src/cluster/plan/step.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { getKeyspaceLabel, type Move } from '../../src/cluster/record/record.ts'
+import { getAckRequirements } from '../../src/features/kv/core/requests/consistency.ts'
+import { selectNextSource } from '../../src/features/kv/core/streaming/source-selection.ts'
 import {
   networkTopologyStrategy,
   simpleStrategy,
   type Replication,
-} from '../../src/ring/replication.js'
-import { MIN_TOKEN } from '../../src/ring/token.js'
-import { applyChanges, createJoiningNode, hostIdFor } from './fixture.js'
+} from '../../src/ring/replication.ts'
+import { MIN_TOKEN } from '../../src/ring/token.ts'
+import { applyChanges, createJoiningNode, hostIdFor } from './fixture.ts'
 
 const LEVELS: readonly ConsistencyLevel[] = ['LOCAL_QUORUM', 'QUORUM', 'EACH_QUORUM', 'ALL']
 

@@ -3,28 +3,28 @@
  * and return, are repaired or removed, and report stale disks.
  */
 import { expect, test } from '@jest/globals'
-import { assertDefined, at } from '../../src/base/assert.js'
-import { Random } from '../../src/base/random.js'
+import { assertDefined, at } from '../../src/base/assert.ts'
+import { Random } from '../../src/base/random.ts'
 import {
   createChangeRequest,
   NO_AUTHOR,
   type ChangeRequest,
   type RingChange,
-} from '../../src/cluster/change-request.js'
-import { cannotCompleteWithout } from '../../src/cluster/plan/barriers.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { findBrokenLockInvariants } from '../../src/cluster/plan/lock-voter-invariants.js'
+} from '../../src/cluster/change-request.ts'
+import { cannotCompleteWithout } from '../../src/cluster/plan/barriers.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { findBrokenLockInvariants } from '../../src/cluster/plan/lock-voter-invariants.ts'
 import {
   getLockHandoverId,
   getStaleLockVoterAckId,
-} from '../../src/cluster/plan/lock-voter-reports.js'
-import { LOCK_VOTERS_STAMP } from '../../src/cluster/plan/lock-voters.js'
-import { computePlan, indexAcks, withDownMembers } from '../../src/cluster/plan/plan.js'
-import { listMoveParts } from '../../src/cluster/record/batch.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { readReasons } from '../../src/cluster/record/record-reasons.js'
-import { findRingMember, getRingVoters, type RingRecord } from '../../src/cluster/record/record.js'
-import type { HostId } from '../../src/gossip/identity.js'
+} from '../../src/cluster/plan/lock-voter-reports.ts'
+import { LOCK_VOTERS_STAMP } from '../../src/cluster/plan/lock-voters.ts'
+import { computePlan, indexAcks, withDownMembers } from '../../src/cluster/plan/plan.ts'
+import { listMoveParts } from '../../src/cluster/record/batch.ts'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { readReasons } from '../../src/cluster/record/record-reasons.ts'
+import { findRingMember, getRingVoters, type RingRecord } from '../../src/cluster/record/record.ts'
+import type { HostId } from '../../src/gossip/identity.ts'
 import {
   createAllAcks,
   createJoiningNode,
@@ -32,7 +32,7 @@ import {
   hostIdFor,
   planChanges,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 const SEEDS = 300
 const STEPS = 14

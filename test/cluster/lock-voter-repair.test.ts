@@ -1,16 +1,16 @@
 /** Tests the repair of a dead lock voter during an exchange, which leaves few candidates. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { planLockVoterReplacement } from '../../src/cluster/plan/lock-voters.js'
-import { listNodeNames, type RingRecord } from '../../src/cluster/record/record.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { planLockVoterReplacement } from '../../src/cluster/plan/lock-voters.ts'
+import { listNodeNames, type RingRecord } from '../../src/cluster/record/record.ts'
 import {
   applyChanges,
   createAllAcks,
   createJoiningNode,
   hostIdFor,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 const WAIT = 'wait.no-voter-candidates'
 

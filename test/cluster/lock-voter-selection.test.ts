@@ -3,11 +3,11 @@
  * state after a quorum is lost.
  */
 import { describe, expect, test } from '@jest/globals'
-import { readReasons } from '../../src/cluster/record/record-reasons.js'
-import { recoverRing } from '../../src/cluster/changes/recovery/recovery.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { findRingMember, getNodeName, type LockVoters } from '../../src/cluster/record/record.js'
-import { storeAtLevel } from './stored-rings.js'
+import { readReasons } from '../../src/cluster/record/record-reasons.ts'
+import { recoverRing } from '../../src/cluster/changes/recovery/recovery.ts'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { findRingMember, getNodeName, type LockVoters } from '../../src/cluster/record/record.ts'
+import { storeAtLevel } from './stored-rings.ts'
 import {
   bootstrapRing,
   applyChanges,
@@ -18,7 +18,7 @@ import {
   planChanges,
   planOutcome,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 const join = (spec: string) => ({ kind: 'join', who: createJoiningNode(spec) }) as const
 const leave = (name: string) => ({ kind: 'leave', hostId: hostIdFor(name), force: false }) as const

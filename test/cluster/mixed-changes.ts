@@ -1,15 +1,15 @@
 /** Draws rings with joins and leaves that are requested together, and measures what they move. */
-import { countOwnership, findIdealShares } from '../../simulations/swarm/ring/checkers/imbalance.js'
-import { at } from '../../src/base/assert.js'
-import type { Random } from '../../src/base/random.js'
-import type { JoiningNode, RingChange } from '../../src/cluster/change-request.js'
-import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { getTokenRing } from '../../src/cluster/plan/layout.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { getImbalance } from '../../src/ring/imbalance.js'
-import { getPlacement, type Placement } from '../../src/ring/placement.js'
-import { applyChanges, createJoiningNode, finishMoves, withKeyspace } from './fixture.js'
+import { countOwnership, findIdealShares } from '../../simulations/swarm/ring/checkers/imbalance.ts'
+import { at } from '../../src/base/assert.ts'
+import type { Random } from '../../src/base/random.ts'
+import type { JoiningNode, RingChange } from '../../src/cluster/change-request.ts'
+import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { getTokenRing } from '../../src/cluster/plan/layout.ts'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { getImbalance } from '../../src/ring/imbalance.ts'
+import { getPlacement, type Placement } from '../../src/ring/placement.ts'
+import { applyChanges, createJoiningNode, finishMoves, withKeyspace } from './fixture.ts'
 
 const TOKENS = 16
 

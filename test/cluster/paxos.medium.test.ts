@@ -5,32 +5,32 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { assertDefined } from '../../src/base/assert.js'
-import { Random } from '../../src/base/random.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { Random } from '../../src/base/random.ts'
 import type {
   AcceptedRecord,
   Ballot,
   RingMessageBody,
-} from '../../src/cluster/changes/wire/message.js'
+} from '../../src/cluster/changes/wire/message.ts'
 import {
   findPossiblyChosenValue,
   RingProposer,
-} from '../../src/cluster/changes/paxos/ring-proposer.js'
+} from '../../src/cluster/changes/paxos/ring-proposer.ts'
 import {
   applyAccept,
   discardAcceptedValue,
   isHigherBallot,
   applyPrepare,
   toValidationBallot,
-} from '../../src/cluster/changes/paxos/ring-acceptor.js'
+} from '../../src/cluster/changes/paxos/ring-acceptor.ts'
 import {
   createEmptyAcceptorState,
   type RingAcceptorState,
-} from '../../src/cluster/changes/wire/durable-ring.js'
-import { NO_AUTHOR } from '../../src/cluster/change-request.js'
-import { EMPTY_PLANNER_INPUTS } from '../../src/cluster/plan/plan.js'
-import { majority } from '../../src/cluster/record/record.js'
-import { sample } from '../harness/soak.js'
+} from '../../src/cluster/changes/wire/durable-ring.ts'
+import { NO_AUTHOR } from '../../src/cluster/change-request.ts'
+import { EMPTY_PLANNER_INPUTS } from '../../src/cluster/plan/plan.ts'
+import { majority } from '../../src/cluster/record/record.ts'
+import { sample } from '../harness/soak.ts'
 
 interface Envelope {
   readonly from: string

@@ -4,14 +4,14 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { assertDefined } from '../../src/base/assert.js'
-import { createChangeRequest } from '../../src/cluster/change-request.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { EMPTY_PLANNER_INPUTS, computePlan, getPlan } from '../../src/cluster/plan/plan.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { MAX_RECORDED_DECISIONS, getRingVoters } from '../../src/cluster/record/record.js'
-import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { createChangeRequest } from '../../src/cluster/change-request.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { EMPTY_PLANNER_INPUTS, computePlan, getPlan } from '../../src/cluster/plan/plan.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { MAX_RECORDED_DECISIONS, getRingVoters } from '../../src/cluster/record/record.ts'
+import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.ts'
 import {
   applyChanges,
   createAllAcks,
@@ -23,8 +23,8 @@ import {
   planChanges,
   planOutcome,
   withKeyspace,
-} from './fixture.js'
-import type { PlanReason } from '../../src/cluster/record/reason.js'
+} from './fixture.ts'
+import type { PlanReason } from '../../src/cluster/record/reason.ts'
 
 const threeNodeRing = bootstrapRing('n1', 'n2', 'n3')
 const ringWithKeyspace = withKeyspace(threeNodeRing)

@@ -3,20 +3,20 @@
  * change would wait.
  */
 import { expect, test } from '@jest/globals'
-import type { RingChange } from '../../src/cluster/change-request.js'
+import type { RingChange } from '../../src/cluster/change-request.ts'
 import {
   createChangePreview,
   type ChangePreview,
-} from '../../src/cluster/changes/preview/dry-run.js'
-import { previewChange } from '../../src/cluster/changes/preview/preview.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
+} from '../../src/cluster/changes/preview/dry-run.ts'
+import { previewChange } from '../../src/cluster/changes/preview/preview.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
 import {
   applyChanges,
   bootstrapRing,
   hostIdFor,
   createJoiningNode,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 const NAMES = ['n1', 'n2', 'n3', 'n4'] as const
 const ringWithKeyspace = withKeyspace(bootstrapRing(...NAMES))

@@ -1,10 +1,10 @@
 /** Tests the run-length encoding of a progress summary. */
 import { expect, test } from '@jest/globals'
-import { Random } from '../../src/base/random.js'
+import { Random } from '../../src/base/random.ts'
 import {
   getProgressFlags,
   toProgressRuns,
-} from '../../src/cluster/changes/wire/progress-summary.js'
+} from '../../src/cluster/changes/wire/progress-summary.ts'
 
 test('runs give each member its flags, and none to members beyond their end', () => {
   const random = Random.from(1)

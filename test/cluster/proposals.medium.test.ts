@@ -3,53 +3,53 @@
  * which nodes are alive, at which address, and how long they have been down.
  */
 import { describe, expect, test } from '@jest/globals'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { MemberLifetime } from '../../src/base/member-lifetime.js'
-import { withDefaults } from '../../src/base/settings.js'
-import { Random } from '../../src/base/random.js'
-import { ChangeRequests } from '../../src/cluster/changes/requests/requests.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { MemberLifetime } from '../../src/base/member-lifetime.ts'
+import { withDefaults } from '../../src/base/settings.ts'
+import { Random } from '../../src/base/random.ts'
+import { ChangeRequests } from '../../src/cluster/changes/requests/requests.ts'
 import {
   createChangeRequest,
   NO_AUTHOR,
   type ChangeRequest,
   type RingChange,
-} from '../../src/cluster/change-request.js'
-import { Peers, type GossipMembers } from '../../src/cluster/changes/state/peers.js'
-import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
-import type { RingMessageBody } from '../../src/cluster/changes/wire/message.js'
-import { Proposals } from '../../src/cluster/changes/proposals/proposals.js'
+} from '../../src/cluster/change-request.ts'
+import { Peers, type GossipMembers } from '../../src/cluster/changes/state/peers.ts'
+import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.ts'
+import type { RingMessageBody } from '../../src/cluster/changes/wire/message.ts'
+import { Proposals } from '../../src/cluster/changes/proposals/proposals.ts'
 import {
   RingProposer,
   type BallotOutcome,
   type Proposal,
-} from '../../src/cluster/changes/paxos/ring-proposer.js'
-import { ProposalValidator } from '../../src/cluster/changes/proposals/proposal-validator.js'
-import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.js'
-import { getRingVoters } from '../../src/cluster/record/record.js'
-import { createRequestCancellation } from '../../src/cluster/changes/requests/cancel-requests.js'
+} from '../../src/cluster/changes/paxos/ring-proposer.ts'
+import { ProposalValidator } from '../../src/cluster/changes/proposals/proposal-validator.ts'
+import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.ts'
+import { getRingVoters } from '../../src/cluster/record/record.ts'
+import { createRequestCancellation } from '../../src/cluster/changes/requests/cancel-requests.ts'
 import {
   encodeRecord,
   measureRecord,
   type EncodedRecord,
-} from '../../src/cluster/record/record-codec.js'
-import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
-import { ringSettings } from '../../src/cluster/ring-settings.js'
-import { applyAccept, applyPrepare } from '../../src/cluster/changes/paxos/ring-acceptor.js'
-import { VoterHighWaterMarks } from '../../src/cluster/changes/stale-disks/high-water-marks.js'
+} from '../../src/cluster/record/record-codec.ts'
+import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.ts'
+import { ringSettings } from '../../src/cluster/ring-settings.ts'
+import { applyAccept, applyPrepare } from '../../src/cluster/changes/paxos/ring-acceptor.ts'
+import { VoterHighWaterMarks } from '../../src/cluster/changes/stale-disks/high-water-marks.ts'
 import {
   createEmptyAcceptorState,
   type RingAcceptorState,
-} from '../../src/cluster/changes/wire/durable-ring.js'
-import { assertDefined } from '../../src/base/assert.js'
-import type { Identity } from '../../src/gossip/identity.js'
+} from '../../src/cluster/changes/wire/durable-ring.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import type { Identity } from '../../src/gossip/identity.ts'
 import {
   applyChanges,
   bootstrapRing,
   hostIdFor,
   createJoiningNode,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 const HOUR = 3_600_000
 const fourNodeRing = bootstrapRing('n1', 'n2', 'n3', 'n4')

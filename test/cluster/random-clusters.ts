@@ -1,25 +1,25 @@
 /** Draws what an agent can know of its cluster: a ring at any stage, and members in every state. */
-import { at } from '../../src/base/assert.js'
+import { at } from '../../src/base/assert.ts'
 import {
   LOAD_METADATA_KEY,
   REPLICA_STATE_METADATA_KEY,
   STORE_STATUS_METADATA_KEY,
   TOKENS_METADATA_KEY,
-} from '../../src/base/metadata-keys.js'
-import type { Random } from '../../src/base/random.js'
-import type { JoiningNode, RingChange } from '../../src/cluster/change-request.js'
-import { encodeLoad } from '../../src/cluster/changes/wire/load-metadata.js'
-import { generateInitialTokens } from '../../src/cluster/initial-tokens.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { encodeReplicaState } from '../../src/reports/replica-state.js'
-import type { RingView } from '../../src/reports/ring-view.js'
-import { encodeStoreStatus } from '../../src/reports/store-metadata.js'
-import type { GossipView, MemberView } from '../../src/gossip/view.js'
-import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.js'
-import { createJoiningNode, finishMoves, planChanges } from './fixture.js'
-import { createGossipView, createMember, createPeerView, createRingView } from './views.js'
+} from '../../src/base/metadata-keys.ts'
+import type { Random } from '../../src/base/random.ts'
+import type { JoiningNode, RingChange } from '../../src/cluster/change-request.ts'
+import { encodeLoad } from '../../src/cluster/changes/wire/load-metadata.ts'
+import { generateInitialTokens } from '../../src/cluster/initial-tokens.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { encodeReplicaState } from '../../src/reports/replica-state.ts'
+import type { RingView } from '../../src/reports/ring-view.ts'
+import { encodeStoreStatus } from '../../src/reports/store-metadata.ts'
+import type { GossipView, MemberView } from '../../src/gossip/view.ts'
+import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.ts'
+import { createJoiningNode, finishMoves, planChanges } from './fixture.ts'
+import { createGossipView, createMember, createPeerView, createRingView } from './views.ts'
 
 /**
  * A `stopped` agent has said goodbye in gossip, an `unseen` one has been silent since the observer

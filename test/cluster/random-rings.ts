@@ -1,12 +1,12 @@
 /** Draws ring records with every kind of layout, by running the planner on a random history. */
-import { at } from '../../src/base/assert.js'
-import type { Random } from '../../src/base/random.js'
-import type { JoiningNode, RingChange } from '../../src/cluster/change-request.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import type { RecordMember } from '../../src/cluster/record/record.js'
-import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.js'
-import { applyChanges, createJoiningNode, finishMoves } from './fixture.js'
+import { at } from '../../src/base/assert.ts'
+import type { Random } from '../../src/base/random.ts'
+import type { JoiningNode, RingChange } from '../../src/cluster/change-request.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import type { RecordMember } from '../../src/cluster/record/record.ts'
+import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.ts'
+import { applyChanges, createJoiningNode, finishMoves } from './fixture.ts'
 
 export function completeChange(ring: EncodedRecord, change: RingChange): EncodedRecord {
   return finishMoves(applyChanges(ring, [change]))

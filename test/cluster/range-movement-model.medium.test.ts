@@ -11,18 +11,18 @@
  * `batch-movement-model.medium.test.ts` several nodes that join or leave together.
  */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import { checkBarrier } from '../../src/cluster/plan/barriers.js'
-import { NO_ABANDONED_NODES, type AckLookup } from '../../src/cluster/plan/step.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { findRingMember, type Move } from '../../src/cluster/record/record.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { checkBarrier } from '../../src/cluster/plan/barriers.ts'
+import { NO_ABANDONED_NODES, type AckLookup } from '../../src/cluster/plan/step.ts'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { findRingMember, type Move } from '../../src/cluster/record/record.ts'
 import {
   applyChanges,
   bootstrapRing,
   hostIdFor,
   createJoiningNode,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 type Stage = 'O' | 'PREPARE' | 'READ_NEW' | 'BACK' | 'N'
 

@@ -1,14 +1,14 @@
 /** How ring records store their reasons, and how the sentences of levels 1 to 4 are read. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { assertDefined } from '../../src/base/assert.js'
-import { utf8Length } from '../../src/base/utf8.js'
-import { decodeReason, encodeReason, type PlanReason } from '../../src/cluster/record/reason.js'
-import { decodeRecord } from '../../src/cluster/record/record-codec.js'
-import { describeReasons, toReasonsJson } from '../../src/cluster/record/record-reasons.js'
-import { MAX_ENCODED_REASON_BYTES } from '../../src/cluster/record/record.js'
-import { storeAtLevel } from './stored-rings.js'
-import { bootstrapRing, applyChanges, withKeyspace } from './fixture.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { utf8Length } from '../../src/base/utf8.ts'
+import { decodeReason, encodeReason, type PlanReason } from '../../src/cluster/record/reason.ts'
+import { decodeRecord } from '../../src/cluster/record/record-codec.ts'
+import { describeReasons, toReasonsJson } from '../../src/cluster/record/record-reasons.ts'
+import { MAX_ENCODED_REASON_BYTES } from '../../src/cluster/record/record.ts'
+import { storeAtLevel } from './stored-rings.ts'
+import { bootstrapRing, applyChanges, withKeyspace } from './fixture.ts'
 
 const ring = bootstrapRing('n1', 'n2', 'n3')
 

@@ -1,23 +1,23 @@
 /** Checks the setting `rebalanceTarget` on random rings, against an independent measure of balance. */
 import { expect, test } from '@jest/globals'
-import { findHighest, measureImbalances } from '../../simulations/swarm/ring/checkers/imbalance.js'
-import { judgeBalance } from '../../simulations/swarm/ring/checkers/ring-balance.js'
-import { at } from '../../src/base/assert.js'
-import { Random } from '../../src/base/random.js'
+import { findHighest, measureImbalances } from '../../simulations/swarm/ring/checkers/imbalance.ts'
+import { judgeBalance } from '../../simulations/swarm/ring/checkers/ring-balance.ts'
+import { at } from '../../src/base/assert.ts'
+import { Random } from '../../src/base/random.ts'
 import {
   createAutoRebalanceRequest,
   isWorthRebalancing,
-} from '../../src/cluster/changes/rules/auto-rebalance.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { getAllocationReplication, getTokenRing } from '../../src/cluster/plan/layout.js'
-import { predictRebalance } from '../../src/cluster/plan/rebalancing.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { checkRingBalance } from '../../src/features/doctor/core/ring-balance.js'
-import { getPlacement } from '../../src/ring/placement.js'
-import { listReplicationFactors } from '../../src/ring/replication.js'
-import { sample } from '../harness/soak.js'
-import { createJoiningNode, hostIdFor, planOutcome, withKeyspace } from './fixture.js'
-import { completeChange, drawRing, listOwners } from './random-rings.js'
+} from '../../src/cluster/changes/rules/auto-rebalance.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { getAllocationReplication, getTokenRing } from '../../src/cluster/plan/layout.ts'
+import { predictRebalance } from '../../src/cluster/plan/rebalancing.ts'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { checkRingBalance } from '../../src/features/doctor/core/ring-balance.ts'
+import { getPlacement } from '../../src/ring/placement.ts'
+import { listReplicationFactors } from '../../src/ring/replication.ts'
+import { sample } from '../harness/soak.ts'
+import { createJoiningNode, hostIdFor, planOutcome, withKeyspace } from './fixture.ts'
+import { completeChange, drawRing, listOwners } from './random-rings.ts'
 
 type Settings = Readonly<Record<string, string>>
 

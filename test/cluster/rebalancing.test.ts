@@ -1,14 +1,14 @@
 /** Tests rebalancing with very unequal node weights, and with keyspaces that ignore datacenters. */
 import { describe, expect, test } from '@jest/globals'
-import { at, assertDefined } from '../../src/base/assert.js'
-import { isWorthRebalancing } from '../../src/cluster/changes/rules/auto-rebalance.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { getTokenRing } from '../../src/cluster/plan/layout.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { getImbalance } from '../../src/ring/imbalance.js'
-import { getPlacement } from '../../src/ring/placement.js'
-import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.js'
-import { parseToken } from '../../src/ring/token.js'
+import { at, assertDefined } from '../../src/base/assert.ts'
+import { isWorthRebalancing } from '../../src/cluster/changes/rules/auto-rebalance.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { getTokenRing } from '../../src/cluster/plan/layout.ts'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { getImbalance } from '../../src/ring/imbalance.ts'
+import { getPlacement } from '../../src/ring/placement.ts'
+import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.ts'
+import { parseToken } from '../../src/ring/token.ts'
 import {
   applyChanges,
   finishMoves,
@@ -16,7 +16,7 @@ import {
   createJoiningNode,
   planOutcome,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 /**
  * Weights are in thousandths. Lowering the total excess would burden the fullest node.

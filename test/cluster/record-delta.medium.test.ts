@@ -1,14 +1,14 @@
 /** Tests deltas between ring records: they rebuild exactly their target, or nothing. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { assertDefined } from '../../src/base/assert.js'
-import { decodeBytes, encodeToBytes } from '../../src/base/codec.js'
-import { Random } from '../../src/base/random.js'
-import { applyDelta, computeDelta, RecordDelta } from '../../src/cluster/record/delta.js'
-import { digestHex } from '../../src/cluster/record/digest.js'
-import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.js'
-import { encodeRecord } from '../../src/cluster/record/record-codec.js'
-import * as arbitrary from './arbitrary.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { decodeBytes, encodeToBytes } from '../../src/base/codec.ts'
+import { Random } from '../../src/base/random.ts'
+import { applyDelta, computeDelta, RecordDelta } from '../../src/cluster/record/delta.ts'
+import { digestHex } from '../../src/cluster/record/digest.ts'
+import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.ts'
+import { encodeRecord } from '../../src/cluster/record/record-codec.ts'
+import * as arbitrary from './arbitrary.ts'
 
 const OPTIONS = { seed: 1, numRuns: 100 }
 

@@ -3,28 +3,28 @@
  * with advice.
  */
 import { describe, expect, test } from '@jest/globals'
-import { MemberLifetime } from '../../src/base/member-lifetime.js'
-import { BOOTSTRAP_METADATA_KEY } from '../../src/base/metadata-keys.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { Random } from '../../src/base/random.js'
-import { RingEvidence } from '../../src/cluster/changes/paxos/ring-evidence.js'
-import { RingBootstrap } from '../../src/cluster/changes/paxos/bootstrap.js'
-import { isProposalWithinLimit } from '../../src/cluster/changes/wire/message.js'
-import { createChangeRequest } from '../../src/cluster/change-request.js'
-import { collectAcksWithinLimit } from '../../src/cluster/changes/streaming/acks.js'
-import { Peers, type GossipMembers } from '../../src/cluster/changes/state/peers.js'
-import { isWorthRebalancing } from '../../src/cluster/changes/rules/auto-rebalance.js'
-import { joiningAt } from '../../src/cluster/record/member-address.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { MAX_BANNED_NODES } from '../../src/cluster/plan/move-effects.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import type { RecordMember, RingRecord } from '../../src/cluster/record/record.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { compareTokens } from '../../src/ring/token.js'
-import { encodeBootstrapOffer } from '../../src/cluster/changes/wire/ring-metadata.js'
-import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
-import { VoterHighWaterMarks } from '../../src/cluster/changes/stale-disks/high-water-marks.js'
-import { createIdentity, type Identity } from '../../src/gossip/identity.js'
+import { MemberLifetime } from '../../src/base/member-lifetime.ts'
+import { BOOTSTRAP_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { Random } from '../../src/base/random.ts'
+import { RingEvidence } from '../../src/cluster/changes/paxos/ring-evidence.ts'
+import { RingBootstrap } from '../../src/cluster/changes/paxos/bootstrap.ts'
+import { isProposalWithinLimit } from '../../src/cluster/changes/wire/message.ts'
+import { createChangeRequest } from '../../src/cluster/change-request.ts'
+import { collectAcksWithinLimit } from '../../src/cluster/changes/streaming/acks.ts'
+import { Peers, type GossipMembers } from '../../src/cluster/changes/state/peers.ts'
+import { isWorthRebalancing } from '../../src/cluster/changes/rules/auto-rebalance.ts'
+import { joiningAt } from '../../src/cluster/record/member-address.ts'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { MAX_BANNED_NODES } from '../../src/cluster/plan/move-effects.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import type { RecordMember, RingRecord } from '../../src/cluster/record/record.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { compareTokens } from '../../src/ring/token.ts'
+import { encodeBootstrapOffer } from '../../src/cluster/changes/wire/ring-metadata.ts'
+import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.ts'
+import { VoterHighWaterMarks } from '../../src/cluster/changes/stale-disks/high-water-marks.ts'
+import { createIdentity, type Identity } from '../../src/gossip/identity.ts'
 import {
   applyChanges,
   createAllAcks,
@@ -33,7 +33,7 @@ import {
   createJoiningNode,
   planOutcome,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 const NODE_COUNT = 610
 /** The advice to start nodes with fewer tokens. */

@@ -3,10 +3,10 @@
  * destructive ones last.
  */
 import { expect, test } from '@jest/globals'
-import type { AdvisedStep } from '../../src/base/advice.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { listRecoverySteps, type QuorumLoss } from '../../src/cluster/recovery-advice.js'
-import { bootstrapRing, hostIdFor } from './fixture.js'
+import type { AdvisedStep } from '../../src/base/advice.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { listRecoverySteps, type QuorumLoss } from '../../src/cluster/recovery-advice.ts'
+import { bootstrapRing, hostIdFor } from './fixture.ts'
 
 const { record } = bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5@dc2/r 7')
 const listActions = (steps: readonly AdvisedStep[]): string =>

@@ -7,7 +7,7 @@
  * never. That covers lost messages, interruptions, restarts and survivors that are down.
  */
 import { expect, test } from '@jest/globals'
-import { at } from '../../src/base/assert.js'
+import { at } from '../../src/base/assert.ts'
 
 const NODES = [0, 1, 2]
 const C = 2

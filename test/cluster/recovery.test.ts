@@ -3,20 +3,20 @@
  * with, and the cases that are rejected.
  */
 import { describe, expect, test } from '@jest/globals'
-import { readReasons } from '../../src/cluster/record/record-reasons.js'
+import { readReasons } from '../../src/cluster/record/record-reasons.ts'
 import {
   computeKeyspaceLosses,
   findAdoptionObstacle,
   recoverRing,
-} from '../../src/cluster/changes/recovery/recovery.js'
-import { createChangeRequest } from '../../src/cluster/change-request.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
-import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { getClusterId, getRingVoters } from '../../src/cluster/record/record.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
+} from '../../src/cluster/changes/recovery/recovery.ts'
+import { createChangeRequest } from '../../src/cluster/change-request.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.ts'
+import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { getClusterId, getRingVoters } from '../../src/cluster/record/record.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
 import {
   applyChanges,
   finishMoves,
@@ -26,7 +26,7 @@ import {
   createJoiningNode,
   planOutcome,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 const fiveNodeRing = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'))
 const ids = (...nodeNames: string[]) => nodeNames.map(hostIdFor)

@@ -5,30 +5,30 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { assertDefined } from '../../src/base/assert.js'
-import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.js'
-import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
-import { getKeyspaceLabel, majority } from '../../src/cluster/record/record.js'
-import { computeRequiredRefills } from '../../src/cluster/plan/affected-ranges.js'
-import { Placement } from '../../src/ring/placement.js'
-import type { Member } from '../../src/ring/member.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.ts'
+import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.ts'
+import { getKeyspaceLabel, majority } from '../../src/cluster/record/record.ts'
+import { computeRequiredRefills } from '../../src/cluster/plan/affected-ranges.ts'
+import { Placement } from '../../src/ring/placement.ts'
+import type { Member } from '../../src/ring/member.ts'
 import {
   networkTopologyStrategy,
   simpleStrategy,
   type Replication,
-} from '../../src/ring/replication.js'
-import { sameToken } from '../../src/ring/token.js'
-import { diffPlacements } from '../../src/ring/transfer.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { getTokenRing } from '../../src/cluster/plan/layout.js'
-import { sample } from '../harness/soak.js'
+} from '../../src/ring/replication.ts'
+import { sameToken } from '../../src/ring/token.ts'
+import { diffPlacements } from '../../src/ring/transfer.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { getTokenRing } from '../../src/cluster/plan/layout.ts'
+import { sample } from '../harness/soak.ts'
 import {
   applyChanges,
   bootstrapRing,
   hostIdFor,
   createJoiningNode,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 const { record } = bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5', 'n6')
 

@@ -1,10 +1,10 @@
 /** Tests which replicas serve writes and reads during each kind of range movement. */
 import { describe, expect, test } from '@jest/globals'
-import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
-import type { RingChange } from '../../src/cluster/change-request.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { tokenOf } from '../../src/ring/token.js'
+import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.ts'
+import type { RingChange } from '../../src/cluster/change-request.ts'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { tokenOf } from '../../src/ring/token.ts'
 import {
   applyChanges,
   createAllAcks,
@@ -13,7 +13,7 @@ import {
   hostIdFor,
   createJoiningNode,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 const ringWithKeyspace = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'), 2)
 const keys = Array.from({ length: 64 }, (_, i) => Uint8Array.of(i))

@@ -1,8 +1,8 @@
 /** Tests the order in which the planner decides the requests of one plan. */
 import { expect, test } from '@jest/globals'
-import { createChangeRequest, type RingChange } from '../../src/cluster/change-request.js'
-import { sortRequests } from '../../src/cluster/plan/plan.js'
-import { createJoiningNode, hostIdFor } from './fixture.js'
+import { createChangeRequest, type RingChange } from '../../src/cluster/change-request.ts'
+import { sortRequests } from '../../src/cluster/plan/plan.ts'
+import { createJoiningNode, hostIdFor } from './fixture.ts'
 
 const CHANGES = {
   join: { kind: 'join', who: createJoiningNode('n5') },

@@ -1,7 +1,7 @@
 /** Tests how an agent tracks, gossips and cancels its change requests. */
 import { expect, jest, test } from '@jest/globals'
-import { REQUESTS_METADATA_KEY } from '../../src/base/metadata-keys.js'
-import { assertDefined } from '../../src/base/assert.js'
+import { REQUESTS_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { assertDefined } from '../../src/base/assert.ts'
 import {
   MAX_HOSTS_PER_REQUEST,
   createChangeRequest,
@@ -9,17 +9,17 @@ import {
   decodeChangeRequests,
   MAX_REQUESTS_PER_NODE,
   type ChangeRequest,
-} from '../../src/cluster/change-request.js'
-import { createVoterRollback } from '../../src/cluster/changes/requests/cancel-requests.js'
-import { ChangeRequests } from '../../src/cluster/changes/requests/requests.js'
-import type { RingPeer } from '../../src/cluster/changes/state/peers.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { SETTING_VALUE_BYTES } from '../../src/cluster/record/fields.js'
-import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
-import { MAX_METADATA_VALUE_BYTES } from '../../src/gossip/wire/member-update.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
+} from '../../src/cluster/change-request.ts'
+import { createVoterRollback } from '../../src/cluster/changes/requests/cancel-requests.ts'
+import { ChangeRequests } from '../../src/cluster/changes/requests/requests.ts'
+import type { RingPeer } from '../../src/cluster/changes/state/peers.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.ts'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { SETTING_VALUE_BYTES } from '../../src/cluster/record/fields.ts'
+import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.ts'
+import { MAX_METADATA_VALUE_BYTES } from '../../src/gossip/wire/member-update.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
 import {
   applyChanges,
   createAllAcks,
@@ -29,7 +29,7 @@ import {
   createJoiningNode,
   createPeers,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 /** Creates the request tracker of n1, without peers. */
 function createRequests(changeRequests: readonly ChangeRequest[]) {

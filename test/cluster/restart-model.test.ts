@@ -8,9 +8,9 @@
  * gathered intersects every write quorum that can be gathered.
  */
 import { expect, test } from '@jest/globals'
-import { at } from '../../src/base/assert.js'
-import { hasDatacenterMajority } from '../../src/cluster/changes/stale-disks/datacenter-check.js'
-import type { RingRecord } from '../../src/cluster/record/record.js'
+import { at } from '../../src/base/assert.ts'
+import { hasDatacenterMajority } from '../../src/cluster/changes/stale-disks/datacenter-check.ts'
+import type { RingRecord } from '../../src/cluster/record/record.ts'
 
 const S = 0
 const A = 1

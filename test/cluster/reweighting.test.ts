@@ -1,15 +1,15 @@
 /** The planner's handling of weight changes, and what they mean for a restart. */
 import { expect, test } from '@jest/globals'
-import { checkPlacementUnchanged } from '../../src/agent/configuration/ring-placement.js'
-import { assertDefined, at } from '../../src/base/assert.js'
-import { createChangeRequest, type RingChange } from '../../src/cluster/change-request.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { getTokenRing } from '../../src/cluster/plan/layout.js'
-import { computePlan, EMPTY_PLANNER_INPUTS } from '../../src/cluster/plan/plan.js'
-import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { findRingMember } from '../../src/cluster/record/record.js'
-import { getOwnership } from '../../src/ring/ownership.js'
-import { getPlacement } from '../../src/ring/placement.js'
+import { checkPlacementUnchanged } from '../../src/agent/configuration/ring-placement.ts'
+import { assertDefined, at } from '../../src/base/assert.ts'
+import { createChangeRequest, type RingChange } from '../../src/cluster/change-request.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { getTokenRing } from '../../src/cluster/plan/layout.ts'
+import { computePlan, EMPTY_PLANNER_INPUTS } from '../../src/cluster/plan/plan.ts'
+import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { findRingMember } from '../../src/cluster/record/record.ts'
+import { getOwnership } from '../../src/ring/ownership.ts'
+import { getPlacement } from '../../src/ring/placement.ts'
 import {
   applyChanges,
   createAllAcks,
@@ -18,7 +18,7 @@ import {
   hostIdFor,
   planOutcome,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 function createRing(specs: number | readonly string[], replicas = 3) {
   const names =

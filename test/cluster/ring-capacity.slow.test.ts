@@ -4,42 +4,42 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { expect, test } from '@jest/globals'
-import { RecordStream } from '../../src/agent/api/record-stream.js'
-import { Journal } from '../../src/agent/events/journal.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { Random } from '../../src/base/random.js'
-import { streamText } from '../../src/client/response-stream.js'
+import { RecordStream } from '../../src/agent/api/record-stream.ts'
+import { Journal } from '../../src/agent/events/journal.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { Random } from '../../src/base/random.ts'
+import { streamText } from '../../src/client/response-stream.ts'
 import {
   compressPaxosMessage,
   expandPaxosMessage,
-} from '../../src/cluster/changes/paxos/delta-messages.js'
+} from '../../src/cluster/changes/paxos/delta-messages.ts'
 import {
   decodeRingMessageBody,
   encodeRingMessageBody,
   isProposalWithinLimit,
-} from '../../src/cluster/changes/wire/message.js'
+} from '../../src/cluster/changes/wire/message.ts'
 import {
   encodeAcceptorState,
   restoreRing,
   ringKeys,
-} from '../../src/cluster/changes/wire/durable-ring.js'
-import { createEmptyRecord } from '../../src/cluster/plan/first-record.js'
-import { withDownMembers } from '../../src/cluster/plan/plan.js'
+} from '../../src/cluster/changes/wire/durable-ring.ts'
+import { createEmptyRecord } from '../../src/cluster/plan/first-record.ts'
+import { withDownMembers } from '../../src/cluster/plan/plan.ts'
 import {
   checkAcksFit,
   checkListLimits,
   checkTokensFit,
-} from '../../src/cluster/plan/record-size.js'
-import { createMove } from '../../src/cluster/plan/membership.js'
-import { digestHex, setSha256Implementation } from '../../src/cluster/record/digest.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { MAX_RECORD_MEMBERS, type RingRecord } from '../../src/cluster/record/record.js'
-import { hostIdFromWords } from '../../src/gossip/identity.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { compareTokens, type Token } from '../../src/ring/token.js'
-import { createTestScope } from '../agent/test-scope.js'
-import { applyChanges, createAllAcks, createJoiningNode, planOutcome } from './fixture.js'
+} from '../../src/cluster/plan/record-size.ts'
+import { createMove } from '../../src/cluster/plan/membership.ts'
+import { digestHex, setSha256Implementation } from '../../src/cluster/record/digest.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { MAX_RECORD_MEMBERS, type RingRecord } from '../../src/cluster/record/record.ts'
+import { hostIdFromWords } from '../../src/gossip/identity.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { compareTokens, type Token } from '../../src/ring/token.ts'
+import { createTestScope } from '../agent/test-scope.ts'
+import { applyChanges, createAllAcks, createJoiningNode, planOutcome } from './fixture.ts'
 
 setSha256Implementation((bytes) => createHash('sha256').update(bytes).digest())
 

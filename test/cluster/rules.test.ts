@@ -3,30 +3,30 @@
  * persists, unless an operator cancels them.
  */
 import { expect, test } from '@jest/globals'
-import { MemberLifetime } from '../../src/base/member-lifetime.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { createAutoReplaceExemption } from '../../src/cluster/changes/requests/cancel-requests.js'
-import { ChangeRequests } from '../../src/cluster/changes/requests/requests.js'
-import { AutomaticRules } from '../../src/cluster/changes/rules/rules.js'
+import { MemberLifetime } from '../../src/base/member-lifetime.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { createAutoReplaceExemption } from '../../src/cluster/changes/requests/cancel-requests.ts'
+import { ChangeRequests } from '../../src/cluster/changes/requests/requests.ts'
+import { AutomaticRules } from '../../src/cluster/changes/rules/rules.ts'
 import {
   Peers,
   type MemberEntry,
   type GossipMembers,
-} from '../../src/cluster/changes/state/peers.js'
-import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
-import { VoterHighWaterMarks } from '../../src/cluster/changes/stale-disks/high-water-marks.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
-import type { BlockedChange } from '../../src/cluster/plan/planner-result.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { encodeRecord } from '../../src/cluster/record/record-codec.js'
+} from '../../src/cluster/changes/state/peers.ts'
+import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.ts'
+import { VoterHighWaterMarks } from '../../src/cluster/changes/stale-disks/high-water-marks.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.ts'
+import type { BlockedChange } from '../../src/cluster/plan/planner-result.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { encodeRecord } from '../../src/cluster/record/record-codec.ts'
 import {
   applyChanges,
   bootstrapRing,
   hostIdFor,
   createJoiningNode,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 const ring = bootstrapRing('n1', 'n2')
 

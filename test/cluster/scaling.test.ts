@@ -1,15 +1,15 @@
 /** Tests that handling a membership event does not scan all members. */
 import { afterEach, expect, jest, test } from '@jest/globals'
-import { MemberLifetime } from '../../src/base/member-lifetime.js'
-import type { VirtualHost } from '../../simulations/engine/host.js'
-import { createInitialRecord } from '../../simulations/engine/preloaded-ring.js'
-import { World } from '../../simulations/engine/world.js'
-import { at, assertDefined } from '../../src/base/assert.js'
-import { ringKeys } from '../../src/cluster/changes/wire/durable-ring.js'
-import { Peers } from '../../src/cluster/changes/state/peers.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { getRingVoters } from '../../src/cluster/record/record.js'
-import { MemberTable } from '../../src/gossip/table/members.js'
+import { MemberLifetime } from '../../src/base/member-lifetime.ts'
+import type { VirtualHost } from '../../simulations/engine/host.ts'
+import { createInitialRecord } from '../../simulations/engine/preloaded-ring.ts'
+import { World } from '../../simulations/engine/world.ts'
+import { at, assertDefined } from '../../src/base/assert.ts'
+import { ringKeys } from '../../src/cluster/changes/wire/durable-ring.ts'
+import { Peers } from '../../src/cluster/changes/state/peers.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { getRingVoters } from '../../src/cluster/record/record.ts'
+import { MemberTable } from '../../src/gossip/table/members.ts'
 
 const NODES = 120
 

@@ -1,10 +1,10 @@
 /** Tests when a restarted node that the voters do not answer repeats its query. */
 import { expect, jest, test } from '@jest/globals'
-import { RingAcceptor } from '../../src/cluster/changes/paxos/ring-acceptor.js'
-import { StaleDiskCheck } from '../../src/cluster/changes/stale-disks/stale-disk-check.js'
-import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
-import { NOTHING_RESTORED } from '../../src/cluster/changes/wire/durable-ring.js'
-import { bootstrapRing, createPeers, hostIdFor } from './fixture.js'
+import { RingAcceptor } from '../../src/cluster/changes/paxos/ring-acceptor.ts'
+import { StaleDiskCheck } from '../../src/cluster/changes/stale-disks/stale-disk-check.ts'
+import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.ts'
+import { NOTHING_RESTORED } from '../../src/cluster/changes/wire/durable-ring.ts'
+import { bootstrapRing, createPeers, hostIdFor } from './fixture.ts'
 
 const TIMEOUT_MS = 1000
 

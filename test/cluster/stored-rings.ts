@@ -1,7 +1,7 @@
 /** Builds the ring records that releases before 0.12.0 left on disk. */
-import { assertDefined } from '../../src/base/assert.js'
-import { BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
 
 export const STORED_LEVELS = Array.from({ length: BASE_FEATURE_LEVEL - 1 }, (_, i) => i + 1)
 

@@ -3,15 +3,15 @@
  * ranges to delete after a range movement.
  */
 import { expect, jest, test } from '@jest/globals'
-import { at } from '../../src/base/assert.js'
-import { RangeCleanup } from '../../src/cluster/changes/streaming/range-cleanup.js'
-import { RangeStreaming } from '../../src/cluster/changes/streaming/range-streaming.js'
-import { MoveNotifier } from '../../src/cluster/changes/streaming/move-notifier.js'
-import { ringKeys } from '../../src/cluster/changes/wire/durable-ring.js'
-import type { RingChange } from '../../src/cluster/change-request.js'
-import type { RingPeer } from '../../src/cluster/changes/state/peers.js'
-import { getLastStreamId, listMoveParts } from '../../src/cluster/record/batch.js'
-import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.js'
+import { at } from '../../src/base/assert.ts'
+import { RangeCleanup } from '../../src/cluster/changes/streaming/range-cleanup.ts'
+import { RangeStreaming } from '../../src/cluster/changes/streaming/range-streaming.ts'
+import { MoveNotifier } from '../../src/cluster/changes/streaming/move-notifier.ts'
+import { ringKeys } from '../../src/cluster/changes/wire/durable-ring.ts'
+import type { RingChange } from '../../src/cluster/change-request.ts'
+import type { RingPeer } from '../../src/cluster/changes/state/peers.ts'
+import { getLastStreamId, listMoveParts } from '../../src/cluster/record/batch.ts'
+import { RingOutbox } from '../../src/cluster/changes/state/ring-outbox.ts'
 import {
   applyChanges,
   createAllAcks,
@@ -21,7 +21,7 @@ import {
   createJoiningNode,
   createPeers,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 const MINUTE = 60_000
 const stable = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))

@@ -1,18 +1,18 @@
 /** Tests the planner's rules for named successors, and that an exchange weakens nothing. */
 import { describe, expect, test } from '@jest/globals'
-import { countOwnership, findIdealShares } from '../../simulations/swarm/ring/checkers/imbalance.js'
-import { assertDefined, at } from '../../src/base/assert.js'
-import { Random } from '../../src/base/random.js'
-import type { RingChange } from '../../src/cluster/change-request.js'
-import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { getTokenRing } from '../../src/cluster/plan/layout.js'
-import { EMPTY_PLANNER_INPUTS, withDownMembers } from '../../src/cluster/plan/plan.js'
-import { listMoveParts } from '../../src/cluster/record/batch.js'
-import { BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { findRingMember, listNodeNames } from '../../src/cluster/record/record.js'
-import { getPlacement } from '../../src/ring/placement.js'
+import { countOwnership, findIdealShares } from '../../simulations/swarm/ring/checkers/imbalance.ts'
+import { assertDefined, at } from '../../src/base/assert.ts'
+import { Random } from '../../src/base/random.ts'
+import type { RingChange } from '../../src/cluster/change-request.ts'
+import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { getTokenRing } from '../../src/cluster/plan/layout.ts'
+import { EMPTY_PLANNER_INPUTS, withDownMembers } from '../../src/cluster/plan/plan.ts'
+import { listMoveParts } from '../../src/cluster/record/batch.ts'
+import { BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { findRingMember, listNodeNames } from '../../src/cluster/record/record.ts'
+import { getPlacement } from '../../src/ring/placement.ts'
 import {
   applyChanges,
   createAllAcks,
@@ -23,7 +23,7 @@ import {
   planChanges,
   planOutcome,
   withKeyspace,
-} from './fixture.js'
+} from './fixture.ts'
 
 const THREE = ['n1', 'n2', 'n3']
 const EIGHT = [...THREE, 'n4', 'n5', 'n6', 'n7', 'n8']

@@ -1,20 +1,20 @@
 /** The planner's rule for delayed requests, checked for every order in which they can arrive. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.ts'
 import {
   createChangeRequest,
   type ChangeRequest,
   type RingChange,
-} from '../../src/cluster/change-request.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
+} from '../../src/cluster/change-request.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.ts'
 import {
   decodeRecord,
   encodeRecord,
   type EncodedRecord,
-} from '../../src/cluster/record/record-codec.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { finishMoves, hostIdFor, createJoiningNode, withKeyspace } from './fixture.js'
+} from '../../src/cluster/record/record-codec.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { finishMoves, hostIdFor, createJoiningNode, withKeyspace } from './fixture.ts'
 
 function createRing(): EncodedRecord {
   const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'].map((name) => createJoiningNode(name, 2))

@@ -1,14 +1,14 @@
 /** Builds the gossip and ring views of a small cluster, as node n1 sees it. */
-import { FINDINGS_METADATA_KEY, STORE_KIND_METADATA_KEY } from '../../src/base/metadata-keys.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { encodeUtf8 } from '../../src/base/utf8.js'
-import type { FindingCode } from '../../src/reports/finding.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { getClusterId } from '../../src/cluster/record/record.js'
-import { encodeFindings } from '../../src/reports/findings-metadata.js'
-import type { PeerView, RingView } from '../../src/reports/ring-view.js'
-import type { GossipView, MemberView } from '../../src/gossip/view.js'
-import { bootstrapRing, hostIdFor, createJoiningNode, withKeyspace } from './fixture.js'
+import { FINDINGS_METADATA_KEY, STORE_KIND_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { encodeUtf8 } from '../../src/base/utf8.ts'
+import type { FindingCode } from '../../src/reports/finding.ts'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { getClusterId } from '../../src/cluster/record/record.ts'
+import { encodeFindings } from '../../src/reports/findings-metadata.ts'
+import type { PeerView, RingView } from '../../src/reports/ring-view.ts'
+import type { GossipView, MemberView } from '../../src/gossip/view.ts'
+import { bootstrapRing, hostIdFor, createJoiningNode, withKeyspace } from './fixture.ts'
 
 export const NOW = 1_000_000
 export const fourNodeRing = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'))

@@ -3,16 +3,16 @@
  * that the removal of any voter for which a movement waits rolls it back.
  */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import { Random } from '../../src/base/random.js'
-import type { RingChange } from '../../src/cluster/change-request.js'
-import { cannotCompleteWithout } from '../../src/cluster/plan/barriers.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { NO_ACKS, withDownMembers } from '../../src/cluster/plan/plan.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { getRingVoters, type RingRecord } from '../../src/cluster/record/record.js'
-import type { HostId } from '../../src/gossip/identity.js'
-import { createAllAcks, createJoiningNode, planChanges, withKeyspace } from './fixture.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { Random } from '../../src/base/random.ts'
+import type { RingChange } from '../../src/cluster/change-request.ts'
+import { cannotCompleteWithout } from '../../src/cluster/plan/barriers.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { NO_ACKS, withDownMembers } from '../../src/cluster/plan/plan.ts'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { getRingVoters, type RingRecord } from '../../src/cluster/record/record.ts'
+import type { HostId } from '../../src/gossip/identity.ts'
+import { createAllAcks, createJoiningNode, planChanges, withKeyspace } from './fixture.ts'
 
 const SEEDS = 600
 const STEPS = 5

@@ -1,15 +1,15 @@
 /** Checks the placement of voters for every small topology, and as the planner applies it. */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import { encodeRecord } from '../../src/cluster/record/record-codec.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { encodeRecord } from '../../src/cluster/record/record-codec.ts'
 import * as fc from 'fast-check'
-import { previewChange } from '../../src/cluster/changes/preview/preview.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { EMPTY_PLANNER_INPUTS, withDownMembers } from '../../src/cluster/plan/plan.js'
-import { placeVoters } from '../../src/cluster/plan/voter-placement.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { getRingVoters, majority, type RecordMember } from '../../src/cluster/record/record.js'
+import { previewChange } from '../../src/cluster/changes/preview/preview.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { EMPTY_PLANNER_INPUTS, withDownMembers } from '../../src/cluster/plan/plan.ts'
+import { placeVoters } from '../../src/cluster/plan/voter-placement.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { getRingVoters, majority, type RecordMember } from '../../src/cluster/record/record.ts'
 import {
   applyChanges,
   createAllAcks,
@@ -17,8 +17,8 @@ import {
   hostIdFor,
   planChanges,
   planOutcome,
-} from './fixture.js'
-import { createJoiningMember } from '../../src/cluster/plan/membership.js'
+} from './fixture.ts'
+import { createJoiningMember } from '../../src/cluster/plan/membership.ts'
 
 /** Returns node specs such as `n4@dc2/rack1`, with `sizes[i]` nodes in datacenter i + 1. */
 function listNodeSpecs(sizes: readonly number[], racks = 1): string[] {

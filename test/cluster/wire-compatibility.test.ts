@@ -3,8 +3,8 @@
  * encoded them.
  */
 import { expect, test } from '@jest/globals'
-import { LAST_RELEASE, readFixture } from '../released/fixtures.js'
-import { encodedSamples } from './encoded-samples.js'
+import { LAST_RELEASE, readFixture } from '../released/fixtures.ts'
+import { encodedSamples } from './encoded-samples.ts'
 
 test('every sample encodes to the same bytes as in the last release', () => {
   const hex = Object.entries(encodedSamples).map(([name, bytes]) => {

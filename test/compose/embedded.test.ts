@@ -3,9 +3,9 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { configurationOf, runAgent, type Agent, type AgentSettings } from '../../src/index.js'
-import { awaitWithTimeout, until } from '../harness/until.js'
-import { freeAddress } from '../harness/ports.js'
+import { configurationOf, runAgent, type Agent, type AgentSettings } from '../../src/index.ts'
+import { awaitWithTimeout, until } from '../harness/until.ts'
+import { freeAddress } from '../harness/ports.ts'
 
 let base = ''
 let agents: Agent[] = []

@@ -7,11 +7,11 @@ import { createHook } from 'node:async_hooks'
 import { existsSync, mkdtempSync, readdirSync, readlinkSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { configurationOf } from '../../src/agent/configuration/configuration.js'
-import type { Feature, FeatureEntry } from '../../src/agent/feature.js'
-import { startAgent } from '../../src/agent/start.js'
-import { FEATURES } from '../../src/features/list.js'
-import { until } from '../harness/until.js'
+import { configurationOf } from '../../src/agent/configuration/configuration.ts'
+import type { Feature, FeatureEntry } from '../../src/agent/feature.ts'
+import { startAgent } from '../../src/agent/start.ts'
+import { FEATURES } from '../../src/features/list.ts'
+import { until } from '../harness/until.ts'
 
 const HANDLE_TYPE =
   /^(Timeout|UDPWRAP|TCPSERVERWRAP|TCPWRAP|PIPESERVERWRAP|FSEVENTWRAP|STATWATCHER)$/

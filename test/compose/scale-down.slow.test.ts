@@ -1,9 +1,9 @@
 /** Takes real agents out of their ring through the library alone. */
 import { afterEach, expect, jest, test } from '@jest/globals'
-import { Client } from '../../src/client/client.js'
-import type { Agent } from '../../src/compose/agent.js'
-import { setUpAgentFixture } from '../agent/agent-fixture.js'
-import { until } from '../harness/until.js'
+import { Client } from '../../src/client/client.ts'
+import type { Agent } from '../../src/compose/agent.ts'
+import { setUpAgentFixture } from '../agent/agent-fixture.ts'
+import { until } from '../harness/until.ts'
 
 // The longest lease, so that a paused process keeps its shards.
 const { start } = setUpAgentFixture({ api: 'off', proposerDelay: 100, lockTtl: 60_000 })

@@ -5,10 +5,10 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { readdirSync, readFileSync } from 'node:fs'
 import * as fc from 'fast-check'
-import { decoders } from './decoders.js'
-import { instrumentReader, checkResourceLimits } from './resource-limits.js'
-import { corrupted } from './corruption.js'
-import { sample } from '../harness/soak.js'
+import { decoders } from './decoders.ts'
+import { instrumentReader, checkResourceLimits } from './resource-limits.ts'
+import { corrupted } from './corruption.ts'
+import { sample } from '../harness/soak.ts'
 
 const numRuns = sample(30_000, 100)
 

@@ -4,8 +4,8 @@
  */
 import { test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { formats } from './formats.js'
-import { sample } from '../harness/soak.js'
+import { formats } from './formats.ts'
+import { sample } from '../harness/soak.ts'
 
 test.each(formats)('$name', async ({ property }) => {
   await fc.assert(property, { numRuns: sample(500, 2), endOnFailure: true })

@@ -5,47 +5,47 @@ import * as fc from 'fast-check'
 import {
   encodeRpcHandshake,
   decodeRpcHandshake,
-} from '../../src/features/common/agent/rpc/rpc-handshake.js'
-import * as shares from '../../src/features/sharding/agent/share-messages.js'
-import * as channels from '../../src/features/channels/agent/channel-codec.js'
-import { encodeRingMessage, decodeRingMessage } from '../../src/cluster/changes/wire/message.js'
-import * as durable from '../../src/cluster/changes/wire/durable-ring.js'
-import { encodeChangeRequests, decodeChangeRequests } from '../../src/cluster/change-request.js'
-import { encodeLockMessage, decodeLockMessage } from '../../src/locks/lock-message.js'
+} from '../../src/features/common/agent/rpc/rpc-handshake.ts'
+import * as shares from '../../src/features/sharding/agent/share-messages.ts'
+import * as channels from '../../src/features/channels/agent/channel-codec.ts'
+import { encodeRingMessage, decodeRingMessage } from '../../src/cluster/changes/wire/message.ts'
+import * as durable from '../../src/cluster/changes/wire/durable-ring.ts'
+import { encodeChangeRequests, decodeChangeRequests } from '../../src/cluster/change-request.ts'
+import { encodeLockMessage, decodeLockMessage } from '../../src/locks/lock-message.ts'
 import {
   decodeGroupMemberships,
   encodeGroupMemberships,
-} from '../../src/features/sharding/agent/shard-assignment.js'
-import { createRegisterWrite, restoreLocks } from '../../src/locks/stored-locks.js'
+} from '../../src/features/sharding/agent/shard-assignment.ts'
+import { createRegisterWrite, restoreLocks } from '../../src/locks/stored-locks.ts'
 import {
   encodeStreamProgress,
   decodeStreamProgress,
-} from '../../src/cluster/changes/wire/streaming-metadata.js'
+} from '../../src/cluster/changes/wire/streaming-metadata.ts'
 import {
   decodeProgressSummary,
   encodeProgressSummary,
-} from '../../src/cluster/changes/wire/progress-summary.js'
-import { decodeRecord, encodeRecord } from '../../src/cluster/record/record-codec.js'
-import { encodeFindings, decodeFindings } from '../../src/reports/findings-metadata.js'
-import { encodeMissedWrites, decodeMissedWrites } from '../../src/reports/missed-writes-metadata.js'
-import { decodeRepairMetadata, encodeRepairMetadata } from '../../src/reports/repair-metadata.js'
-import * as services from '../../src/reports/service-metadata.js'
-import * as ringMetadata from '../../src/cluster/changes/wire/ring-metadata.js'
-import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
-import { createIdentity } from '../../src/gossip/identity.js'
+} from '../../src/cluster/changes/wire/progress-summary.ts'
+import { decodeRecord, encodeRecord } from '../../src/cluster/record/record-codec.ts'
+import { encodeFindings, decodeFindings } from '../../src/reports/findings-metadata.ts'
+import { encodeMissedWrites, decodeMissedWrites } from '../../src/reports/missed-writes-metadata.ts'
+import { decodeRepairMetadata, encodeRepairMetadata } from '../../src/reports/repair-metadata.ts'
+import * as services from '../../src/reports/service-metadata.ts'
+import * as ringMetadata from '../../src/cluster/changes/wire/ring-metadata.ts'
+import { decodeGossipMessage } from '../../src/gossip/wire/codec.ts'
+import { createIdentity } from '../../src/gossip/identity.ts'
 import {
   encodeJournalRecord,
   decodeJournalRecord,
-} from '../../src/features/kv/core/streaming/streaming-journal.js'
-import * as streaming from '../../src/features/kv/core/streaming/streaming-codec.js'
-import * as hints from '../../src/features/kv/core/repair/hint-codec.js'
-import * as repairMessages from '../../src/features/kv/core/repair/repair-messages.js'
-import * as requests from '../../src/features/kv/core/requests/request-codec.js'
-import { decodeRowVersion, encodeRowVersion } from '../../src/features/kv/core/version.js'
-import * as ringArbitrary from '../cluster/arbitrary.js'
-import { lockMessage, value as lockValue } from '../locks/arbitrary.js'
-import * as gossip from '../gossip/arbitrary.js'
-import { checkSizeLimit, type CodecUnderTest } from './size-limits.js'
+} from '../../src/features/kv/core/streaming/streaming-journal.ts'
+import * as streaming from '../../src/features/kv/core/streaming/streaming-codec.ts'
+import * as hints from '../../src/features/kv/core/repair/hint-codec.ts'
+import * as repairMessages from '../../src/features/kv/core/repair/repair-messages.ts'
+import * as requests from '../../src/features/kv/core/requests/request-codec.ts'
+import { decodeRowVersion, encodeRowVersion } from '../../src/features/kv/core/version.ts'
+import * as ringArbitrary from '../cluster/arbitrary.ts'
+import { lockMessage, value as lockValue } from '../locks/arbitrary.ts'
+import * as gossip from '../gossip/arbitrary.ts'
+import { checkSizeLimit, type CodecUnderTest } from './size-limits.ts'
 
 export interface Format {
   /** Frozen: the fixtures in test/released/ refer to a format by this name. */

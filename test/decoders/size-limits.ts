@@ -4,7 +4,7 @@
  * to the same value.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { Bug } from '../../src/base/assert.js'
+import { Bug } from '../../src/base/assert.ts'
 
 /** An encoder and its decoder, with options for the size check. */
 export interface CodecUnderTest<T> {

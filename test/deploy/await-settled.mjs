@@ -7,7 +7,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
 const [clientModule = '', memberCount, ...tolerated] = process.argv.slice(2)
-/** @type {typeof import('../../src/client/index.js')} */
+/** @type {typeof import('../../src/client/index.ts')} */
 const { Client } = await import(clientModule)
 const client = new Client({ agents: process.env['MURMUR_API'] ?? '127.0.0.1:7980' })
 

@@ -6,11 +6,11 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { spawn, type ChildProcess } from 'node:child_process'
 import { symlinkSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { Client } from '../../src/client/index.js'
-import { ensureBuilt, LiveCluster, waitForExit } from '../harness/live-cluster.js'
-import type { CommandResult } from '../harness/live-cluster.js'
-import { freeAddress } from '../harness/ports.js'
-import { until } from '../harness/until.js'
+import { Client } from '../../src/client/index.ts'
+import { ensureBuilt, LiveCluster, waitForExit } from '../harness/live-cluster.ts'
+import type { CommandResult } from '../harness/live-cluster.ts'
+import { freeAddress } from '../harness/ports.ts'
+import { until } from '../harness/until.ts'
 
 const REJECTED = 2
 const cluster = new LiveCluster()

@@ -11,11 +11,11 @@ import { fileURLToPath } from 'node:url'
 import * as v from 'valibot'
 import { parse } from 'yaml'
 import { findOnPath } from '../../scripts/mdbook.mjs'
-import { ensureBuilt } from '../harness/built.js'
-import { bundleTestProgram } from '../harness/bundled.js'
-import { waitForExit } from '../harness/live-cluster.js'
-import { buildCommit, LAST_RELEASE } from '../harness/release-builds.js'
-import { TEST_TIMEOUT_MS } from '../harness/until.js'
+import { ensureBuilt } from '../harness/built.ts'
+import { bundleTestProgram } from '../harness/bundled.ts'
+import { waitForExit } from '../harness/live-cluster.ts'
+import { buildCommit, LAST_RELEASE } from '../harness/release-builds.ts'
+import { TEST_TIMEOUT_MS } from '../harness/until.ts'
 
 const CONTROL_PLANE = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'etcd']
 const TOOLS = ['helm', 'helm3', 'kubectl', ...CONTROL_PLANE, 'ip', 'nsenter', 'openssl']

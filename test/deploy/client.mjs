@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 const CLIENT_PATH_IN_IMAGE = '/opt/murmur/dist/client/index.js'
-/** @type {typeof import('../../src/client/index.js')} */
+/** @type {typeof import('../../src/client/index.ts')} */
 const { Client } = await import(CLIENT_PATH_IN_IMAGE)
 const token = readFileSync('/etc/murmur/secret/token', 'utf8').trim()
 const client = new Client({ agents: ['http://orders-api:7980'], token })

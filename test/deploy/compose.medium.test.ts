@@ -9,11 +9,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as v from 'valibot'
 import { parse } from 'yaml'
-import { runAgent, type Agent } from '../../src/compose/agent.js'
-import { loadConfiguration } from '../../src/agent/configuration/configuration.js'
-import { findEncryptionState } from '../../src/reports/encryption-metadata.js'
-import { until } from '../harness/until.js'
-import { ensureBuilt, freeBasePort } from '../harness/live-cluster.js'
+import { runAgent, type Agent } from '../../src/compose/agent.ts'
+import { loadConfiguration } from '../../src/agent/configuration/configuration.ts'
+import { findEncryptionState } from '../../src/reports/encryption-metadata.ts'
+import { until } from '../harness/until.ts'
+import { ensureBuilt, freeBasePort } from '../harness/live-cluster.ts'
 
 const StringOrNumber = v.pipe(v.union([v.string(), v.number()]), v.transform(String))
 const service = {

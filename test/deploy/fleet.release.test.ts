@@ -8,12 +8,12 @@ import { appendFileSync, copyFileSync, existsSync, mkdirSync, mkdtempSync } from
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { decodeJoinToken } from '../../src/agent/keys/join-token.js'
-import { callAgent } from '../../src/cli/client/api.js'
-import { ensureBuilt } from '../harness/built.js'
-import { freeBasePort } from '../harness/ports.js'
-import { buildCommit, LAST_RELEASE } from '../harness/release-builds.js'
-import { until } from '../harness/until.js'
+import { decodeJoinToken } from '../../src/agent/keys/join-token.ts'
+import { callAgent } from '../../src/cli/client/api.ts'
+import { ensureBuilt } from '../harness/built.ts'
+import { freeBasePort } from '../harness/ports.ts'
+import { buildCommit, LAST_RELEASE } from '../harness/release-builds.ts'
+import { until } from '../harness/until.ts'
 
 const HOSTS = ['127.0.0.1', '127.0.0.2', '127.0.0.3'] as const
 const [FIRST, SECOND, THIRD] = HOSTS

@@ -2,8 +2,8 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { dirname } from 'node:path'
 import { findOnPath } from '../../scripts/mdbook.mjs'
-import { ensureBuilt } from '../harness/built.js'
-import { waitForExit } from '../harness/live-cluster.js'
+import { ensureBuilt } from '../harness/built.ts'
+import { waitForExit } from '../harness/live-cluster.ts'
 
 export const TOOLS = ['ip', 'curl', 'nsenter', 'openssl', 'setpriv', 'useradd']
 const PATH = `${dirname(process.execPath)}:${process.env['PATH']}:/usr/sbin:/sbin`

@@ -1,7 +1,7 @@
 /** Runs `operator.sh`, which follows the manual from the installation to a restore. */
 import { expect, test } from '@jest/globals'
-import { TEST_TIMEOUT_MS } from '../harness/until.js'
-import { canCreateHosts, runScript, TOOLS } from './host-scripts.js'
+import { TEST_TIMEOUT_MS } from '../harness/until.ts'
+import { canCreateHosts, runScript, TOOLS } from './host-scripts.ts'
 
 const testWithHosts = canCreateHosts ? test : test.skip
 

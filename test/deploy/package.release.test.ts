@@ -16,10 +16,10 @@ import {
   getExamplePath,
   getExpectedOutput,
   SUBPATHS,
-} from '../examples/entry-points.js'
-import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
-import { waitForExit } from '../harness/live-cluster.js'
-import { commitWorkingTree, copyRuntimeDependencies, installFromGit } from './installation.js'
+} from '../examples/entry-points.ts'
+import { TEST_TIMEOUT_MS, until } from '../harness/until.ts'
+import { waitForExit } from '../harness/live-cluster.ts'
+import { commitWorkingTree, copyRuntimeDependencies, installFromGit } from './installation.ts'
 
 const Manifest = v.object({
   dependencies: v.record(v.string(), v.string()),

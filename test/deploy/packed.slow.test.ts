@@ -7,11 +7,11 @@ import { execFileSync, spawn } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { SUBPATHS } from '../examples/entry-points.js'
-import { ensureBuilt } from '../harness/built.js'
-import { waitForExit } from '../harness/live-cluster.js'
-import { TEST_TIMEOUT_MS } from '../harness/until.js'
-import { copyRuntimeDependencies } from './installation.js'
+import { SUBPATHS } from '../examples/entry-points.ts'
+import { ensureBuilt } from '../harness/built.ts'
+import { waitForExit } from '../harness/live-cluster.ts'
+import { TEST_TIMEOUT_MS } from '../harness/until.ts'
+import { copyRuntimeDependencies } from './installation.ts'
 
 const project = mkdtempSync(join(tmpdir(), 'murmur-packed-'))
 const installed = join(project, 'node_modules/murmuration-cluster')

@@ -1,7 +1,7 @@
 /** Runs the example playbook on the same kind of hosts as `operator.sh`. */
 import { expect, test } from '@jest/globals'
-import { TEST_TIMEOUT_MS } from '../harness/until.js'
-import { canCreateHosts, hasAnsible, runScript } from './host-scripts.js'
+import { TEST_TIMEOUT_MS } from '../harness/until.ts'
+import { canCreateHosts, hasAnsible, runScript } from './host-scripts.ts'
 
 const testWithAnsible = canCreateHosts && hasAnsible ? test : test.skip
 

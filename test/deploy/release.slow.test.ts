@@ -19,7 +19,7 @@ import { symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
-import { CachedScript } from '../../src/cli/code-cache/cached-script.js'
+import { CachedScript } from '../../src/cli/code-cache/cached-script.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-files-'))
 const outputDir = join(folder, 'artifacts')

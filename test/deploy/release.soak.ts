@@ -15,7 +15,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { until } from '../harness/until.js'
+import { until } from '../harness/until.ts'
 
 const MINUTE_MS = 60_000
 const folder = mkdtempSync(join(tmpdir(), 'murmur-host-'))

@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { FORMER_SETTINGS } from '../../src/base/former-settings.js'
+import { FORMER_SETTINGS } from '../../src/base/former-settings.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-maintainer-'))
 chmodSync(folder, 0o755)

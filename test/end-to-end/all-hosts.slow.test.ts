@@ -2,11 +2,11 @@
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import * as v from 'valibot'
-import { at } from '../../src/base/assert.js'
-import { getAgentPaths } from '../../src/cli/client/local-agents.js'
-import { Client } from '../../src/client/client.js'
-import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
-import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
+import { at } from '../../src/base/assert.ts'
+import { getAgentPaths } from '../../src/cli/client/local-agents.ts'
+import { Client } from '../../src/client/client.ts'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.ts'
+import { TEST_TIMEOUT_MS, until } from '../harness/until.ts'
 
 const OLD = ['n1', 'n2', 'n3']
 const NEW = ['n4', 'n5', 'n6']

@@ -7,17 +7,17 @@ import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { createServer } from 'node:net'
 import * as v from 'valibot'
-import { responseSchemas } from '../../src/client/response-schemas.js'
-import { findSuspicionReports } from '../../src/cli/layout/explanation.js'
-import type { NodeStatus } from '../../src/reports/status.js'
-import { awaitWithTimeout, until } from '../harness/until.js'
+import { responseSchemas } from '../../src/client/response-schemas.ts'
+import { findSuspicionReports } from '../../src/cli/layout/explanation.ts'
+import type { NodeStatus } from '../../src/reports/status.ts'
+import { awaitWithTimeout, until } from '../harness/until.ts'
 import {
   ensureBuilt,
   waitForExit,
   freeBasePort,
   LiveCluster,
   type CommandResult,
-} from '../harness/live-cluster.js'
+} from '../harness/live-cluster.ts'
 
 const ALL_NODES = ['n1', 'n2', 'n3']
 const SURVIVORS = ['n1', 'n3']

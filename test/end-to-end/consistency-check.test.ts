@@ -1,7 +1,7 @@
 /** Tests the checker of the end-to-end consistency run: it must detect each kind of violation. */
 import { expect, test } from '@jest/globals'
-import { checkStores, type StoreContents } from '../harness/consistency/store-check.js'
-import { DELETED, Ledger } from '../harness/consistency/ledger.js'
+import { checkStores, type StoreContents } from '../harness/consistency/store-check.ts'
+import { DELETED, Ledger } from '../harness/consistency/ledger.ts'
 
 const REPLICAS = ['n1', 'n2', 'n3']
 

@@ -8,10 +8,10 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Random } from '../../src/base/random.js'
-import { sample } from '../harness/soak.js'
-import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
-import { ensureBuilt, waitForExit, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
+import { Random } from '../../src/base/random.ts'
+import { sample } from '../harness/soak.ts'
+import { TEST_TIMEOUT_MS, until } from '../harness/until.ts'
+import { ensureBuilt, waitForExit, freeBasePort, LiveCluster } from '../harness/live-cluster.ts'
 
 const NODES = ['n1', 'n2', 'n3', 'n4', 'n5']
 /** Shorter than many of the injected pauses, so that holders lose their lock without noticing. */

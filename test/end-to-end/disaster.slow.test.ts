@@ -7,17 +7,17 @@ import { spawn } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { apiHeaders } from '../../src/agent/api/api-headers.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { createGrant } from '../../src/features/security/api/grants.js'
+import { apiHeaders } from '../../src/agent/api/api-headers.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { createGrant } from '../../src/features/security/api/grants.ts'
 import {
   ensureBuilt,
   freeBasePort,
   LiveCluster,
   waitForExit,
   type CommandResult,
-} from '../harness/live-cluster.js'
-import { until } from '../harness/until.js'
+} from '../harness/live-cluster.ts'
+import { until } from '../harness/until.ts'
 
 const MANUAL = readFileSync('docs/backup.md', 'utf8')
 const ROWS = Array.from({ length: 3000 }, (_, i) => `order${i},${String(i * 7919).repeat(9)}`)

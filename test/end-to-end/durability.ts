@@ -3,18 +3,18 @@
  * leave, crash and are replaced; then every store is inspected. Exits with 1 if a row is lost,
  * stale or on the wrong node. The test suite runs a smaller version.
  *
- *   node --import tsx test/end-to-end/durability.ts [--agents 8] [--rows 100000] [--bytes 200] [--clients 6]
+ *   node test/end-to-end/durability.ts [--agents 8] [--rows 100000] [--bytes 200] [--clients 6]
  *     [--pause 5] [--rounds 1] [--stream-throughput 2] [--seed 1] [--storage MODULE]
  */
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { ensureBuilt, LiveCluster } from '../harness/live-cluster.js'
-import { stepNames } from '../harness/consistency/topology-steps.js'
+import { ensureBuilt, LiveCluster } from '../harness/live-cluster.ts'
+import { stepNames } from '../harness/consistency/topology-steps.ts'
 import {
   runConsistencyCheck,
   type ConsistencyReport,
   type StepTiming,
-} from '../harness/consistency/consistency-run.js'
+} from '../harness/consistency/consistency-run.ts'
 
 const { values } = parseArgs({
   options: {

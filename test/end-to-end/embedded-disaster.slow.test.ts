@@ -8,10 +8,10 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { assertDefined } from '../../src/base/assert.js'
-import { Client } from '../../src/client/client.js'
-import { ensureBuilt, waitForExit, type CommandResult } from '../harness/live-cluster.js'
-import { until } from '../harness/until.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { Client } from '../../src/client/client.ts'
+import { ensureBuilt, waitForExit, type CommandResult } from '../harness/live-cluster.ts'
+import { until } from '../harness/until.ts'
 
 const MANUAL = readFileSync('docs/backup.md', 'utf8')
 const SHARD_COUNT = 16

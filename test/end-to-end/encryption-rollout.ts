@@ -5,7 +5,7 @@
  * it has the new keyring. Finally one agent is flooded with forged datagrams. Exits with 1 if a row
  * is lost or stale, a healthy node is marked down, or a QUORUM request is rejected.
  *
- *   node --import tsx test/end-to-end/encryption-rollout.ts [--rows 2000] [--base-port PORT] [--seed 1] [--flood SECONDS]
+ *   node test/end-to-end/encryption-rollout.ts [--rows 2000] [--base-port PORT] [--seed 1] [--flood SECONDS]
  */
 import { randomBytes } from 'node:crypto'
 import { createSocket } from 'node:dgram'
@@ -13,22 +13,22 @@ import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { inspect, parseArgs } from 'node:util'
-import { ENCRYPTION_METADATA_KEY } from '../../src/base/metadata-keys.js'
-import { splitAddress } from '../../src/base/address.js'
-import { Random } from '../../src/base/random.js'
-import { callAgent } from '../../src/cli/client/api.js'
-import { listLocalAgents } from '../../src/cli/client/local-agents.js'
+import { ENCRYPTION_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { splitAddress } from '../../src/base/address.ts'
+import { Random } from '../../src/base/random.ts'
+import { callAgent } from '../../src/cli/client/api.ts'
+import { listLocalAgents } from '../../src/cli/client/local-agents.ts'
 import {
   ensureBuilt,
   waitForExit,
   freeBasePort,
   LiveCluster,
   WITHOUT_KEY,
-} from '../harness/live-cluster.js'
-import { WorkloadClient } from '../harness/consistency/client.js'
-import { TopologyDriver, until } from '../harness/consistency/topology-steps.js'
-import { Ledger } from '../harness/consistency/ledger.js'
-import { readValuesAtAll } from '../harness/consistency/consistency-run.js'
+} from '../harness/live-cluster.ts'
+import { WorkloadClient } from '../harness/consistency/client.ts'
+import { TopologyDriver, until } from '../harness/consistency/topology-steps.ts'
+import { Ledger } from '../harness/consistency/ledger.ts'
+import { readValuesAtAll } from '../harness/consistency/consistency-run.ts'
 
 const { values } = parseArgs({
   options: {

@@ -3,18 +3,18 @@
  * for one host of three, and for a whole rack of a ring of nine. Exits with 1 if a request fails, a
  * row is lost or stale, or a node other than the new ones gains or loses a range.
  *
- *   node --import tsx test/end-to-end/host-exchange.ts [--rows 20000] [--seed 1]
+ *   node test/end-to-end/host-exchange.ts [--rows 20000] [--seed 1]
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { inspect, isDeepStrictEqual, parseArgs } from 'node:util'
-import { Random } from '../../src/base/random.js'
-import { callAgent } from '../../src/cli/client/api.js'
-import { WorkloadClient } from '../harness/consistency/client.js'
-import { readValuesAtAll } from '../harness/consistency/consistency-run.js'
-import { Ledger } from '../harness/consistency/ledger.js'
-import { TopologyDriver, until } from '../harness/consistency/topology-steps.js'
-import { ensureBuilt, freeBasePort, LiveCluster, waitForExit } from '../harness/live-cluster.js'
+import { Random } from '../../src/base/random.ts'
+import { callAgent } from '../../src/cli/client/api.ts'
+import { WorkloadClient } from '../harness/consistency/client.ts'
+import { readValuesAtAll } from '../harness/consistency/consistency-run.ts'
+import { Ledger } from '../harness/consistency/ledger.ts'
+import { TopologyDriver, until } from '../harness/consistency/topology-steps.ts'
+import { ensureBuilt, freeBasePort, LiveCluster, waitForExit } from '../harness/live-cluster.ts'
 
 const { values } = parseArgs({
   options: { rows: { type: 'string', default: '20000' }, seed: { type: 'string', default: '1' } },

@@ -4,7 +4,7 @@
  * either restarted or removed. Clients read and write throughout. Exits with 1 if a change is not
  * applied, agents disagree, an agent exits unexpectedly, or a row is lost or stale.
  *
- *   node --import tsx test/end-to-end/mixed-version-crashes.ts [--released FILE] [--rows 20000] [--seed 1] [--from 1]
+ *   node test/end-to-end/mixed-version-crashes.ts [--released FILE] [--rows 20000] [--seed 1] [--from 1]
  *
  * FILE is the released build's dist/murmur.js; by default it is built from the git history. The
  * twelve changes are slow on a busy machine, so --from N skips to the Nth.
@@ -13,17 +13,17 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { inspect, parseArgs } from 'node:util'
-import { assertDefined } from '../../src/base/assert.js'
-import { Random } from '../../src/base/random.js'
-import { callAgent } from '../../src/cli/client/api.js'
-import { listLocalAgents } from '../../src/cli/client/local-agents.js'
-import { findFreeBasePort } from '../../src/features/local-cluster/cli/ports.js'
-import { ensureBuilt, LiveCluster } from '../harness/live-cluster.js'
-import { WorkloadClient } from '../harness/consistency/client.js'
-import { until } from '../harness/consistency/topology-steps.js'
-import { Ledger } from '../harness/consistency/ledger.js'
-import { readValuesAtAll } from '../harness/consistency/consistency-run.js'
-import { buildCommit, LAST_RELEASE } from '../harness/release-builds.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { Random } from '../../src/base/random.ts'
+import { callAgent } from '../../src/cli/client/api.ts'
+import { listLocalAgents } from '../../src/cli/client/local-agents.ts'
+import { findFreeBasePort } from '../../src/features/local-cluster/cli/ports.ts'
+import { ensureBuilt, LiveCluster } from '../harness/live-cluster.ts'
+import { WorkloadClient } from '../harness/consistency/client.ts'
+import { until } from '../harness/consistency/topology-steps.ts'
+import { Ledger } from '../harness/consistency/ledger.ts'
+import { readValuesAtAll } from '../harness/consistency/consistency-run.ts'
+import { buildCommit, LAST_RELEASE } from '../harness/release-builds.ts'
 
 const { values } = parseArgs({
   options: {

@@ -1,14 +1,14 @@
 /** Runs the script behind `npm start`, with arguments that it passes on to `murmur local up`. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { spawn } from 'node:child_process'
-import { ensureBuilt, freeBasePort, LiveCluster, waitForExit } from '../harness/live-cluster.js'
-import { callAgent, isAgentUnavailable } from '../../src/cli/client/api.js'
-import { followJoin } from '../../src/features/local-cluster/cli/join-events.js'
-import { StepTracker, type ChangeSteps } from '../../src/features/common/cli/change-steps.js'
-import { trackChanges } from '../../src/features/local-cluster/cli/change-panel.js'
-import { requireLocalAgent } from '../../src/features/local-cluster/cli/cluster.js'
-import { readLocalState } from '../../src/cli/client/local-cluster-state.js'
-import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
+import { ensureBuilt, freeBasePort, LiveCluster, waitForExit } from '../harness/live-cluster.ts'
+import { callAgent, isAgentUnavailable } from '../../src/cli/client/api.ts'
+import { followJoin } from '../../src/features/local-cluster/cli/join-events.ts'
+import { StepTracker, type ChangeSteps } from '../../src/features/common/cli/change-steps.ts'
+import { trackChanges } from '../../src/features/local-cluster/cli/change-panel.ts'
+import { requireLocalAgent } from '../../src/features/local-cluster/cli/cluster.ts'
+import { readLocalState } from '../../src/cli/client/local-cluster-state.ts'
+import { TEST_TIMEOUT_MS, until } from '../harness/until.ts'
 
 let cluster: LiveCluster
 beforeEach(async () => {

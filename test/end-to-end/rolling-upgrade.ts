@@ -5,7 +5,7 @@
  * level is raised. Exits with 1 if a row is lost or stale, a healthy
  * node is marked down, a QUORUM request is rejected, or an agent reports an unexpected version or level.
  *
- *   node --import tsx test/end-to-end/rolling-upgrade.ts [--released FILE] [--founder COMMIT] [--rows 3000] [--pause 20] [--base-port PORT] [--seed 1]
+ *   node test/end-to-end/rolling-upgrade.ts [--released FILE] [--founder COMMIT] [--rows 3000] [--pause 20] [--base-port PORT] [--seed 1]
  *
  * FILE is the released build's dist/murmur.js; by default the last release is built from the git
  * history. With `--founder`, that earlier release bootstraps the ring, which then starts at its
@@ -14,18 +14,18 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { inspect, parseArgs } from 'node:util'
-import { getVersion } from '../../src/agent/system/release.js'
-import { Random } from '../../src/base/random.js'
-import { callAgent } from '../../src/cli/client/api.js'
-import { listLocalAgents } from '../../src/cli/client/local-agents.js'
-import { MAX_FEATURE_LEVEL, BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { ensureBuilt, freeBasePort, LiveCluster, WITHOUT_KEY } from '../harness/live-cluster.js'
-import { WorkloadClient } from '../harness/consistency/client.js'
-import { until } from '../harness/consistency/topology-steps.js'
-import { Ledger } from '../harness/consistency/ledger.js'
-import { readValuesAtAll } from '../harness/consistency/consistency-run.js'
-import { buildCommit, LAST_RELEASE } from '../harness/release-builds.js'
-import { RELEASES } from '../released/fixtures.js'
+import { getVersion } from '../../src/agent/system/release.ts'
+import { Random } from '../../src/base/random.ts'
+import { callAgent } from '../../src/cli/client/api.ts'
+import { listLocalAgents } from '../../src/cli/client/local-agents.ts'
+import { MAX_FEATURE_LEVEL, BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { ensureBuilt, freeBasePort, LiveCluster, WITHOUT_KEY } from '../harness/live-cluster.ts'
+import { WorkloadClient } from '../harness/consistency/client.ts'
+import { until } from '../harness/consistency/topology-steps.ts'
+import { Ledger } from '../harness/consistency/ledger.ts'
+import { readValuesAtAll } from '../harness/consistency/consistency-run.ts'
+import { buildCommit, LAST_RELEASE } from '../harness/release-builds.ts'
+import { RELEASES } from '../released/fixtures.ts'
 
 const { values } = parseArgs({
   options: {

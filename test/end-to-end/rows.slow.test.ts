@@ -6,8 +6,8 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { ensureBuilt, LiveCluster } from '../harness/live-cluster.js'
-import { runConsistencyCheck } from '../harness/consistency/consistency-run.js'
+import { ensureBuilt, LiveCluster } from '../harness/live-cluster.ts'
+import { runConsistencyCheck } from '../harness/consistency/consistency-run.ts'
 
 /** Enough rows for streaming to take seconds at the configured rate. */
 const ROW_COUNT = 500

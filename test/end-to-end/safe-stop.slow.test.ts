@@ -1,7 +1,7 @@
 /** Tests that real agents confirm each other's stops, with and without a data plane. */
 import { afterEach, beforeAll, expect, test } from '@jest/globals'
-import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
-import { until } from '../harness/until.js'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.ts'
+import { until } from '../harness/until.ts'
 
 let cluster: LiveCluster
 

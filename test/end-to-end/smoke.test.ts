@@ -4,8 +4,8 @@
  */
 import { afterAll, expect, test } from '@jest/globals'
 import type { ChildProcess } from 'node:child_process'
-import { ensureBuilt, freeBasePort, LiveCluster, waitForExit } from '../harness/live-cluster.js'
-import { until } from '../harness/until.js'
+import { ensureBuilt, freeBasePort, LiveCluster, waitForExit } from '../harness/live-cluster.ts'
+import { until } from '../harness/until.ts'
 
 const NODES = ['n1', 'n2', 'n3']
 const SURVIVORS = ['n1', 'n2']

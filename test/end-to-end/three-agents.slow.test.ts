@@ -8,11 +8,11 @@ import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { CLIENT_STOP_MS } from '../../src/locks/timing.js'
-import { sample } from '../harness/soak.js'
-import { until } from '../harness/until.js'
-import { sendJson, withServer } from '../cli/fake-context.js'
-import { ensureBuilt, waitForExit, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
+import { CLIENT_STOP_MS } from '../../src/locks/timing.ts'
+import { sample } from '../harness/soak.ts'
+import { until } from '../harness/until.ts'
+import { sendJson, withServer } from '../cli/fake-context.ts'
+import { ensureBuilt, waitForExit, freeBasePort, LiveCluster } from '../harness/live-cluster.ts'
 
 const languages = ['Go', 'Python']
 const PROGRAMS: Readonly<Record<string, string>> = { Go: 'go', Python: 'python3' }

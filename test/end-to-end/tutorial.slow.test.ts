@@ -6,16 +6,16 @@
 import { afterAll, expect, test } from '@jest/globals'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { TEST_TIMEOUT_MS } from '../harness/until.js'
+import { TEST_TIMEOUT_MS } from '../harness/until.ts'
 import {
   ensureBuilt,
   freeBasePort,
   LiveCluster,
   type CommandResult,
-} from '../harness/live-cluster.js'
-import { FakeContext } from '../cli/fake-context.js'
-import { runCli } from '../../src/cli/run.js'
-import { getInvocationName } from '../../src/features/local-cluster/cli/invocation.js'
+} from '../harness/live-cluster.ts'
+import { FakeContext } from '../cli/fake-context.ts'
+import { runCli } from '../../src/cli/run.ts'
+import { getInvocationName } from '../../src/features/local-cluster/cli/invocation.ts'
 
 const PAGE = 'docs/tour.md'
 const REWRITE = process.env['TUTORIAL'] === 'rewrite'

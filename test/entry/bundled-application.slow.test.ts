@@ -7,11 +7,11 @@ import { symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
-import { getVersion } from '../../src/agent/system/release.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { ensureBuilt } from '../harness/built.js'
-import { freeAddress } from '../harness/ports.js'
-import { TEST_TIMEOUT_MS } from '../harness/until.js'
+import { getVersion } from '../../src/agent/system/release.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { ensureBuilt } from '../harness/built.ts'
+import { freeAddress } from '../harness/ports.ts'
+import { TEST_TIMEOUT_MS } from '../harness/until.ts'
 
 const EXTERNAL_PACKAGES = ['classic-level', 'winston']
 const REQUIRE_BANNER = assertDefined(

@@ -3,8 +3,8 @@ import { beforeAll, describe, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import ts from 'typescript'
-import { ensureBuilt } from '../harness/built.js'
-import { DECLARATION_FILES } from '../examples/entry-points.js'
+import { ensureBuilt } from '../harness/built.ts'
+import { DECLARATION_FILES } from '../examples/entry-points.ts'
 
 /** Sample programs, each with its expected compiler error, or undefined if it must compile. */
 const PROGRAMS: Readonly<

@@ -9,12 +9,12 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { findOnPath } from '../../scripts/mdbook.mjs'
-import { runAgent, type Agent } from '../../src/compose/agent.js'
-import { configurationOf } from '../../src/agent/configuration/configuration.js'
-import { runCli } from '../../src/cli/run.js'
-import { ensureBuilt } from '../harness/built.js'
-import { FakeContext } from '../cli/fake-context.js'
-import { until } from '../harness/until.js'
+import { runAgent, type Agent } from '../../src/compose/agent.ts'
+import { configurationOf } from '../../src/agent/configuration/configuration.ts'
+import { runCli } from '../../src/cli/run.ts'
+import { ensureBuilt } from '../harness/built.ts'
+import { FakeContext } from '../cli/fake-context.ts'
+import { until } from '../harness/until.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-engines-'))
 const redisSocket = join(folder, 'redis.sock')

@@ -3,9 +3,9 @@ import { beforeAll, expect, test } from '@jest/globals'
 import { transform } from 'esbuild'
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { ensureBuilt } from '../harness/built.js'
-import { TEST_TIMEOUT_MS } from '../harness/until.js'
-import { getExamplePath, getExpectedOutput, SUBPATHS } from './entry-points.js'
+import { ensureBuilt } from '../harness/built.ts'
+import { TEST_TIMEOUT_MS } from '../harness/until.ts'
+import { getExamplePath, getExpectedOutput, SUBPATHS } from './entry-points.ts'
 
 /** These examples start full agents or a simulation. `../deploy/package.release.test.ts` runs them. */
 const SLOW_SUBPATHS = ['.', './client', './socket.io', './simulate', './store']

@@ -5,11 +5,11 @@ import { readFileSync } from 'node:fs'
 import type { Readable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { assertDefined } from '../../src/base/assert.js'
-import { loadConfiguration } from '../../src/agent/configuration/configuration.js'
-import { bundleTestProgram } from '../harness/bundled.js'
-import { awaitWithTimeout, TEST_TIMEOUT_MS, until } from '../harness/until.js'
-import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { loadConfiguration } from '../../src/agent/configuration/configuration.ts'
+import { bundleTestProgram } from '../harness/bundled.ts'
+import { awaitWithTimeout, TEST_TIMEOUT_MS, until } from '../harness/until.ts'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.ts'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 

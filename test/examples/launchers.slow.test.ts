@@ -7,8 +7,8 @@ import { rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { promisify } from 'node:util'
-import { ensureBuilt } from '../harness/built.js'
-import { until } from '../harness/until.js'
+import { ensureBuilt } from '../harness/built.ts'
+import { until } from '../harness/until.ts'
 
 const [, EXAMPLE = ''] =
   /```ts\n(import \{ runAgent \}.*?)```/s.exec(readFileSync('README.md', 'utf8')) ?? []

@@ -8,7 +8,7 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { ensureBuilt } from '../harness/built.js'
+import { ensureBuilt } from '../harness/built.ts'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 const testWithPython = spawnSync('python3', ['--version']).status === 0 ? test : test.skip

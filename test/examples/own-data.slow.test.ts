@@ -3,8 +3,8 @@ import { expect, test } from '@jest/globals'
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { bundleTestProgram } from '../harness/bundled.js'
-import { freeBasePort } from '../harness/ports.js'
+import { bundleTestProgram } from '../harness/bundled.ts'
+import { freeBasePort } from '../harness/ports.ts'
 
 test('own-data.ts streams every row to the replacement of a node', async () => {
   const program = fileURLToPath(await bundleTestProgram('examples/own-data.ts'))

@@ -7,10 +7,10 @@ import { chromium, type Browser, type Page } from 'playwright-core'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import * as v from 'valibot'
-import { assertDefined } from '../../src/base/assert.js'
-import { browserPath } from '../harness/browser.js'
-import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
-import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { browserPath } from '../harness/browser.ts'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.ts'
+import { TEST_TIMEOUT_MS, until } from '../harness/until.ts'
 
 const PROGRAM = fileURLToPath(new URL('../../examples/rooms/server.js', import.meta.url))
 /** Offset of n1's web page port from its gossip port. */

@@ -5,8 +5,8 @@ import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Engine } from '../../src/base/storage.js'
-import { loadEngine } from '../../src/features/kv/agent/load-engine.js'
+import type { Engine } from '../../src/base/storage.ts'
+import { loadEngine } from '../../src/features/kv/agent/load-engine.ts'
 
 const FILE = 'rows.sqlite'
 const PAGE_BYTES = 4096

@@ -17,9 +17,9 @@ import {
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
-import { FEATURES } from '../../src/features/list.js'
-import { until } from '../harness/until.js'
-import { setUpAgentFixture } from '../agent/agent-fixture.js'
+import { FEATURES } from '../../src/features/list.ts'
+import { until } from '../harness/until.ts'
+import { setUpAgentFixture } from '../agent/agent-fixture.ts'
 
 const BUILD_INPUTS = [
   ...['src', 'simulations', 'scripts', 'docs', 'README.md', 'LICENSE'],

@@ -1,8 +1,8 @@
 /** deploy/prometheus/rules.yaml is generated from the findings of `murmur doctor`. */
 import { test } from '@jest/globals'
-import { ROW_FAILURE_CODES } from '../../src/agent/api/throughput.js'
-import { FINDINGS, type FindingCode } from '../../src/reports/finding.js'
-import { expectGeneratedFile } from './generated.js'
+import { ROW_FAILURE_CODES } from '../../src/agent/api/throughput.ts'
+import { FINDINGS, type FindingCode } from '../../src/reports/finding.ts'
+import { expectGeneratedFile } from './generated.ts'
 
 const HEADER = `# Prometheus alerts: one for each finding of \`murmur doctor\`, named after its code. Adjust \`for\`
 # in your copy as needed. Every agent reports its own findings: the annotation \`agents\` counts the

@@ -1,5 +1,5 @@
 /** The interface of a golden script command, and helpers for parsing its arguments. */
-import type { Scene } from './scene.js'
+import type { Scene } from './scene.ts'
 
 export interface Command {
   readonly name: string

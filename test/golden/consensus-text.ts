@@ -1,12 +1,12 @@
 /** Describes the messages and events of ring consensus and of the locks, in the terms of Paxos. */
-import { NO_AUTHOR } from '../../src/cluster/change-request.js'
-import { expandPaxosMessage } from '../../src/cluster/changes/paxos/delta-messages.js'
-import type { Ballot, RingMessage } from '../../src/cluster/changes/wire/message.js'
-import type { LockBody, LockReply, LockRequest } from '../../src/locks/lock-message.js'
-import type { LockValue } from '../../src/locks/lock.js'
-import type { NodeEvent } from '../../src/node/node.js'
-import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { describeReasons } from '../../src/cluster/record/record-reasons.js'
+import { NO_AUTHOR } from '../../src/cluster/change-request.ts'
+import { expandPaxosMessage } from '../../src/cluster/changes/paxos/delta-messages.ts'
+import type { Ballot, RingMessage } from '../../src/cluster/changes/wire/message.ts'
+import type { LockBody, LockReply, LockRequest } from '../../src/locks/lock-message.ts'
+import type { LockValue } from '../../src/locks/lock.ts'
+import type { NodeEvent } from '../../src/node/node.ts'
+import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { describeReasons } from '../../src/cluster/record/record-reasons.ts'
 
 /** A message as a script shows it. `show` selects it by `kind`. */
 export interface DescribedMessage {

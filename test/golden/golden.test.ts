@@ -6,8 +6,8 @@ import { describe, expect, test } from '@jest/globals'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { keepSeeds } from '../harness/seed-shift.js'
-import { commands, runScript } from './script.js'
+import { keepSeeds } from '../harness/seed-shift.ts'
+import { commands, runScript } from './script.ts'
 
 keepSeeds('the scripts are golden traces')
 

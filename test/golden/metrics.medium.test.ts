@@ -9,11 +9,11 @@ import {
   METRIC_SECTIONS,
   METRICS,
   type MetricDefinition,
-} from '../../src/agent/system/metric-definitions.js'
-import type { DecodeFailureReason } from '../../src/gossip/wire/message.js'
-import { setUpAgentFixture } from '../agent/agent-fixture.js'
-import { until } from '../harness/until.js'
-import { expectGeneratedFile } from './generated.js'
+} from '../../src/agent/system/metric-definitions.ts'
+import type { DecodeFailureReason } from '../../src/gossip/wire/message.ts'
+import { setUpAgentFixture } from '../agent/agent-fixture.ts'
+import { until } from '../harness/until.ts'
+import { expectGeneratedFile } from './generated.ts'
 
 const INTRODUCTION = `# Metrics
 

@@ -2,29 +2,29 @@
  * The simulated cluster of one golden script. Nodes have short labels, links have a delay of 1 ms,
  * and messages and events are collected as output lines.
  */
-import { toEventPayload } from '../../src/agent/events/events.js'
-import { formatEventSummary } from '../../src/cli/layout/event-text.js'
-import { decodeRingMessage } from '../../src/cluster/changes/wire/message.js'
-import { isLockEvent } from '../../src/locks/lock-event.js'
-import { decodeLockMessage } from '../../src/locks/lock-message.js'
-import { Node, type NodeEvent } from '../../src/node/node.js'
-import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
-import { MAX_RECEIVED_FRAME_BYTES } from '../../src/gossip/dissemination/message-sender.js'
-import type { GossipSettings } from '../../src/gossip/settings.js'
-import type { VirtualHost } from '../../simulations/engine/host.js'
-import type { SentMessage } from '../../simulations/engine/network.js'
+import { toEventPayload } from '../../src/agent/events/events.ts'
+import { formatEventSummary } from '../../src/cli/layout/event-text.ts'
+import { decodeRingMessage } from '../../src/cluster/changes/wire/message.ts'
+import { isLockEvent } from '../../src/locks/lock-event.ts'
+import { decodeLockMessage } from '../../src/locks/lock-message.ts'
+import { Node, type NodeEvent } from '../../src/node/node.ts'
+import { decodeGossipMessage } from '../../src/gossip/wire/codec.ts'
+import { MAX_RECEIVED_FRAME_BYTES } from '../../src/gossip/dissemination/message-sender.ts'
+import type { GossipSettings } from '../../src/gossip/settings.ts'
+import type { VirtualHost } from '../../simulations/engine/host.ts'
+import type { SentMessage } from '../../simulations/engine/network.ts'
 import {
   formatTranscriptTime,
   HostLegend,
   formatMessageLine,
-} from '../../simulations/swarm/transcript.js'
-import { World } from '../../simulations/engine/world.js'
+} from '../../simulations/swarm/transcript.ts'
+import { World } from '../../simulations/engine/world.ts'
 import {
   describeConsensusEvent,
   describeLockMessage,
   describeRingMessage,
   type DescribedMessage,
-} from './consensus-text.js'
+} from './consensus-text.ts'
 
 /** Shared by all scripts. Each node derives its own random sequence from this seed. */
 const SEED = 1

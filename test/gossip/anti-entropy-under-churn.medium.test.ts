@@ -3,9 +3,9 @@
  * clusters and lossy networks, in which that may never happen.
  */
 import { expect, jest, test } from '@jest/globals'
-import { World } from '../../simulations/engine/world.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { AntiEntropy } from '../../src/gossip/dissemination/anti-entropy.js'
+import { World } from '../../simulations/engine/world.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { AntiEntropy } from '../../src/gossip/dissemination/anti-entropy.ts'
 
 /**
  * Simulates a node whose table changes constantly and which receives a peer's digest every second.

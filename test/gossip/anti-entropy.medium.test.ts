@@ -3,28 +3,28 @@
  * transport, even with the smallest datagram size, and the tables must converge.
  */
 import { describe, expect, test } from '@jest/globals'
-import { at } from '../../src/base/assert.js'
-import type { Address } from '../../src/base/machine.js'
-import { ClusterIdentity } from '../../src/gossip/wire/cluster-identity.js'
-import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
-import { Counters } from '../../src/gossip/counters.js'
-import { SELF, type MemberTable } from '../../src/gossip/table/members.js'
-import type { Message } from '../../src/gossip/wire/message.js'
-import { Outbox } from '../../src/gossip/outbox.js'
+import { at } from '../../src/base/assert.ts'
+import type { Address } from '../../src/base/machine.ts'
+import { ClusterIdentity } from '../../src/gossip/wire/cluster-identity.ts'
+import { decodeGossipMessage } from '../../src/gossip/wire/codec.ts'
+import { Counters } from '../../src/gossip/counters.ts'
+import { SELF, type MemberTable } from '../../src/gossip/table/members.ts'
+import type { Message } from '../../src/gossip/wire/message.ts'
+import { Outbox } from '../../src/gossip/outbox.ts'
 import {
   ENCRYPTION_OVERHEAD_BYTES,
   MAX_SENT_FRAME_BYTES,
   MessageSender,
   RumorWriter,
-} from '../../src/gossip/dissemination/message-sender.js'
-import { RumorQueue } from '../../src/gossip/dissemination/rumors.js'
-import { AntiEntropy } from '../../src/gossip/dissemination/anti-entropy.js'
+} from '../../src/gossip/dissemination/message-sender.ts'
+import { RumorQueue } from '../../src/gossip/dissemination/rumors.ts'
+import { AntiEntropy } from '../../src/gossip/dissemination/anti-entropy.ts'
 import {
   createProtocolSettings,
   createClocks,
   createTestIdentity,
   createMemberTable,
-} from './fixture.js'
+} from './fixture.ts'
 
 interface Peer {
   readonly members: MemberTable

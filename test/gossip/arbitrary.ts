@@ -1,13 +1,13 @@
 /** fast-check generators for every valid gossip rumor and message, and an encoder for them. */
 import * as fc from 'fast-check'
-import { fromReleasedPhi } from '../../src/gossip/accusation.js'
-import { Writer } from '../../src/base/bytes.js'
+import { fromReleasedPhi } from '../../src/gossip/accusation.ts'
+import { Writer } from '../../src/base/bytes.ts'
 import {
   MAX_ACCUSERS,
   WIRE_NUMBER_LIMIT,
   writeRumor,
   type Rumor,
-} from '../../src/gossip/wire/member-update.js'
+} from '../../src/gossip/wire/member-update.ts'
 import {
   closeSection,
   openSection,
@@ -15,15 +15,15 @@ import {
   writeHeaderAndBody,
   writeMemberDigests,
   writeFetchRequest,
-} from '../../src/gossip/wire/codec.js'
+} from '../../src/gossip/wire/codec.ts'
 import {
   hostIdFromWords,
   createIdentity,
   MAX_NAME_BYTES,
   type Identity,
-} from '../../src/gossip/identity.js'
-import type { MessageBody, Message, MemberDigestSection } from '../../src/gossip/wire/message.js'
-import { isGone, MEMBER_STATES } from '../../src/gossip/precedence.js'
+} from '../../src/gossip/identity.ts'
+import type { MessageBody, Message, MemberDigestSection } from '../../src/gossip/wire/message.ts'
+import { isGone, MEMBER_STATES } from '../../src/gossip/precedence.ts'
 
 const uint32 = fc.nat(0xffffffff)
 export const tag = fc.integer({ min: 0, max: 2 ** 48 - 1 })

@@ -3,8 +3,8 @@
  * tracks.
  */
 import { expect, test } from '@jest/globals'
-import { Outbox } from '../../src/gossip/outbox.js'
-import { createClocks, createTestIdentity } from './fixture.js'
+import { Outbox } from '../../src/gossip/outbox.ts'
+import { createClocks, createTestIdentity } from './fixture.ts'
 
 const WALL = 1_800_000_000_000
 const HOUR = 3_600_000

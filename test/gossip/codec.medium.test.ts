@@ -5,13 +5,13 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { Reader, Writer } from '../../src/base/bytes.js'
-import { WIRE_NUMBER_LIMIT, readRumor, writeRumor } from '../../src/gossip/wire/member-update.js'
-import { fnv1a, decodeGossipMessage, SECTION, WIRE_VERSION } from '../../src/gossip/wire/codec.js'
-import type { Identity } from '../../src/gossip/identity.js'
-import type { DecodeFailure, Message } from '../../src/gossip/wire/message.js'
-import { sample } from '../harness/soak.js'
-import { encodeMessage, message, rumor } from './arbitrary.js'
+import { Reader, Writer } from '../../src/base/bytes.ts'
+import { WIRE_NUMBER_LIMIT, readRumor, writeRumor } from '../../src/gossip/wire/member-update.ts'
+import { fnv1a, decodeGossipMessage, SECTION, WIRE_VERSION } from '../../src/gossip/wire/codec.ts'
+import type { Identity } from '../../src/gossip/identity.ts'
+import type { DecodeFailure, Message } from '../../src/gossip/wire/message.ts'
+import { sample } from '../harness/soak.ts'
+import { encodeMessage, message, rumor } from './arbitrary.ts'
 
 const MAX_MESSAGE_BYTES = 1048576
 

@@ -1,8 +1,8 @@
 /** Tests that the decode cache returns the same values as decoding field by field. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { Reader, Writer } from '../../src/base/bytes.js'
-import { DecodeCache } from '../../src/gossip/wire/decode-cache.js'
+import { Reader, Writer } from '../../src/base/bytes.ts'
+import { DecodeCache } from '../../src/gossip/wire/decode-cache.ts'
 
 interface Sample {
   readonly prefix: number

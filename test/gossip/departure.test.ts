@@ -1,10 +1,10 @@
 /** Tests what a node writes to its disk before it stops. */
 import { expect, test } from '@jest/globals'
-import { Random } from '../../src/base/random.js'
-import { Gossip } from '../../src/gossip/gossip.js'
-import { createGossipSettings } from '../../src/gossip/settings.js'
-import { GOSSIP_STORAGE_KEYS } from '../../src/gossip/table/persisted-state.js'
-import { createTestIdentity } from './fixture.js'
+import { Random } from '../../src/base/random.ts'
+import { Gossip } from '../../src/gossip/gossip.ts'
+import { createGossipSettings } from '../../src/gossip/settings.ts'
+import { GOSSIP_STORAGE_KEYS } from '../../src/gossip/table/persisted-state.ts'
+import { createTestIdentity } from './fixture.ts'
 
 test.each(['drain', 'leave'] as const)(
   'a %s writes the member changes that wait for their batch',

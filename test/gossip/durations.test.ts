@@ -1,21 +1,21 @@
 /** The failure detector's estimates and the rate limits stay meaningful for any duration or count. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { MemberLifetime } from '../../src/base/member-lifetime.js'
-import { Random } from '../../src/base/random.js'
-import { withDefaults } from '../../src/base/settings.js'
+import { MemberLifetime } from '../../src/base/member-lifetime.ts'
+import { Random } from '../../src/base/random.ts'
+import { withDefaults } from '../../src/base/settings.ts'
 import {
   computeSilencePhi,
   estimateSilence,
   sumTerms,
-} from '../../src/gossip/detector/silence-estimate.js'
-import { SilenceHistory } from '../../src/gossip/detector/silence-history.js'
-import { computeInformingPeriod } from '../../src/gossip/dissemination/informing-budget.js'
-import { PendingPings } from '../../src/gossip/probes/pending-pings.js'
-import { MAX_PHI, PhiAccrual } from '../../src/gossip/probes/phi.js'
-import { RttEstimator } from '../../src/gossip/probes/round-trip.js'
-import { protocolSettings } from '../../src/gossip/protocol-settings.js'
-import { anyCount, anySpan, ascending, forAll } from '../harness/spans.js'
+} from '../../src/gossip/detector/silence-estimate.ts'
+import { SilenceHistory } from '../../src/gossip/detector/silence-history.ts'
+import { computeInformingPeriod } from '../../src/gossip/dissemination/informing-budget.ts'
+import { PendingPings } from '../../src/gossip/probes/pending-pings.ts'
+import { MAX_PHI, PhiAccrual } from '../../src/gossip/probes/phi.ts'
+import { RttEstimator } from '../../src/gossip/probes/round-trip.ts'
+import { protocolSettings } from '../../src/gossip/protocol-settings.ts'
+import { anyCount, anySpan, ascending, forAll } from '../harness/spans.ts'
 
 /** Each numeric setting at its default, its minimum or its maximum. */
 const anySettings = fc

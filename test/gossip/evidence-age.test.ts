@@ -1,7 +1,7 @@
 /** Tests that the history of a member ages by the monotonic clock. */
 import { expect, test } from '@jest/globals'
-import { EvidenceLog } from '../../src/gossip/table/evidence.js'
-import { WallTime } from '../../src/gossip/table/wall-time.js'
+import { EvidenceLog } from '../../src/gossip/table/evidence.ts'
+import { WallTime } from '../../src/gossip/table/wall-time.ts'
 
 const YEAR_MS = 365 * 86_400_000
 

@@ -1,12 +1,12 @@
 /** The single messages and stored peers by which a node counts as synchronized, or expects a peer. */
 import { expect, test } from '@jest/globals'
-import { World } from '../../simulations/engine/world.js'
-import { at } from '../../src/base/assert.js'
-import type { Gossip } from '../../src/gossip/gossip.js'
-import { FirstSync } from '../../src/gossip/membership/first-sync.js'
-import type { MemberRole } from '../../src/gossip/role.js'
-import type { RestoredGossipState } from '../../src/gossip/table/persisted-state.js'
-import type { Message } from '../../src/gossip/wire/message.js'
+import { World } from '../../simulations/engine/world.ts'
+import { at } from '../../src/base/assert.ts'
+import type { Gossip } from '../../src/gossip/gossip.ts'
+import { FirstSync } from '../../src/gossip/membership/first-sync.ts'
+import type { MemberRole } from '../../src/gossip/role.ts'
+import type { RestoredGossipState } from '../../src/gossip/table/persisted-state.ts'
+import type { Message } from '../../src/gossip/wire/message.ts'
 
 /** Returns the table of a node without seeds, and its one peer. */
 function meetPeer() {

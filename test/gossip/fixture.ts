@@ -1,12 +1,12 @@
 /** Fixtures for gossip tests: numbered identities and member tables. */
-import { hostIdFromWords, createIdentity, type Identity } from '../../src/gossip/identity.js'
-import { ClusterClock } from '../../src/gossip/table/cluster-clock.js'
-import { WallTime } from '../../src/gossip/table/wall-time.js'
-import { MemberTable } from '../../src/gossip/table/members.js'
-import type { Outbox } from '../../src/gossip/outbox.js'
-import type { GossipEvent } from '../../src/gossip/event.js'
-import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
-import { createGossipSettings } from '../../src/gossip/settings.js'
+import { hostIdFromWords, createIdentity, type Identity } from '../../src/gossip/identity.ts'
+import { ClusterClock } from '../../src/gossip/table/cluster-clock.ts'
+import { WallTime } from '../../src/gossip/table/wall-time.ts'
+import { MemberTable } from '../../src/gossip/table/members.ts'
+import type { Outbox } from '../../src/gossip/outbox.ts'
+import type { GossipEvent } from '../../src/gossip/event.ts'
+import type { ProtocolSettings } from '../../src/gossip/protocol-settings.ts'
+import { createGossipSettings } from '../../src/gossip/settings.ts'
 
 type Attributes = Partial<Omit<Identity, 'tag' | 'hostId'>>
 

@@ -3,10 +3,10 @@
  * generation or the cluster median.
  */
 import { expect, test } from '@jest/globals'
-import { isPlausibleGeneration } from '../../src/gossip/table/generation.js'
-import type { Identity } from '../../src/gossip/identity.js'
-import { MemberTable, type MemberIndex } from '../../src/gossip/table/members.js'
-import { createTestIdentity } from './fixture.js'
+import { isPlausibleGeneration } from '../../src/gossip/table/generation.ts'
+import type { Identity } from '../../src/gossip/identity.ts'
+import { MemberTable, type MemberIndex } from '../../src/gossip/table/members.ts'
+import { createTestIdentity } from './fixture.ts'
 
 const YEAR_SECONDS = 366 * 86400
 const NOW_SECONDS = 1_800_000_000

@@ -8,8 +8,8 @@ import {
   isHostId,
   NO_INSTANCE,
   computeInstanceId,
-} from '../../src/gossip/identity.js'
-import { createTestIdentity } from './fixture.js'
+} from '../../src/gossip/identity.ts'
+import { createTestIdentity } from './fixture.ts'
 
 const word = fc.nat(0xffffffff)
 const words = fc.tuple(word, word, word, word)

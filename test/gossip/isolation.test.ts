@@ -3,7 +3,7 @@
  * one cut off.
  */
 import { expect, test } from '@jest/globals'
-import { IsolationGuard } from '../../src/gossip/probes/local-health.js'
+import { IsolationGuard } from '../../src/gossip/probes/local-health.ts'
 
 const CAP_MS = 6000
 

@@ -3,9 +3,9 @@
  * See docs/benchmarks.md for the cost.
  */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../simulations/engine/host.js'
-import { World } from '../../simulations/engine/world.js'
-import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
+import type { VirtualHost } from '../../simulations/engine/host.ts'
+import { World } from '../../simulations/engine/world.ts'
+import { decodeGossipMessage } from '../../src/gossip/wire/codec.ts'
 
 const NODES = 200
 

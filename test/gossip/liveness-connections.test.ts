@@ -1,12 +1,12 @@
 /** Tests when liveness connections are opened, kept alive and reopened. */
 import { expect, test } from '@jest/globals'
-import { HELD_STREAM_IDLE_TIMEOUT_MS } from '../../src/base/machine.js'
+import { HELD_STREAM_IDLE_TIMEOUT_MS } from '../../src/base/machine.ts'
 import {
   LivenessConnections,
   type MonitoredInstance,
-} from '../../src/gossip/probes/liveness-connections.js'
-import { MemberTable, type MemberIndex } from '../../src/gossip/table/members.js'
-import { createTestIdentity } from './fixture.js'
+} from '../../src/gossip/probes/liveness-connections.ts'
+import { MemberTable, type MemberIndex } from '../../src/gossip/table/members.ts'
+import { createTestIdentity } from './fixture.ts'
 
 function createConnections(): {
   connections: LivenessConnections

@@ -4,9 +4,9 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { LocalHealth } from '../../src/gossip/probes/local-health.js'
-import { Outbox } from '../../src/gossip/outbox.js'
-import { createProtocolSettings, drainEvents } from './fixture.js'
+import { LocalHealth } from '../../src/gossip/probes/local-health.ts'
+import { Outbox } from '../../src/gossip/outbox.ts'
+import { createProtocolSettings, drainEvents } from './fixture.ts'
 
 describe('the local health score', () => {
   test('stays between 0 and its maximum, and emits one event per change', async () => {

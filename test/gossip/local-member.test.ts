@@ -4,28 +4,28 @@
  * that it left.
  */
 import { describe, expect, test } from '@jest/globals'
-import { EvidenceLog } from '../../src/gossip/table/evidence.js'
-import { WallTime } from '../../src/gossip/table/wall-time.js'
+import { EvidenceLog } from '../../src/gossip/table/evidence.ts'
+import { WallTime } from '../../src/gossip/table/wall-time.ts'
 import {
   WIRE_NUMBER_LIMIT,
   type MemberUpdate,
   type MemberIntroduction,
-} from '../../src/gossip/wire/member-update.js'
-import { Counters } from '../../src/gossip/counters.js'
-import type { GossipEvent } from '../../src/gossip/event.js'
-import { LocalHealth } from '../../src/gossip/probes/local-health.js'
-import type { Identity } from '../../src/gossip/identity.js'
-import { LocalMember } from '../../src/gossip/membership/local-member.js'
-import { SELF, type MemberTable } from '../../src/gossip/table/members.js'
-import { Outbox } from '../../src/gossip/outbox.js'
-import type { MemberState } from '../../src/gossip/precedence.js'
-import { RumorQueue } from '../../src/gossip/dissemination/rumors.js'
+} from '../../src/gossip/wire/member-update.ts'
+import { Counters } from '../../src/gossip/counters.ts'
+import type { GossipEvent } from '../../src/gossip/event.ts'
+import { LocalHealth } from '../../src/gossip/probes/local-health.ts'
+import type { Identity } from '../../src/gossip/identity.ts'
+import { LocalMember } from '../../src/gossip/membership/local-member.ts'
+import { SELF, type MemberTable } from '../../src/gossip/table/members.ts'
+import { Outbox } from '../../src/gossip/outbox.ts'
+import type { MemberState } from '../../src/gossip/precedence.ts'
+import { RumorQueue } from '../../src/gossip/dissemination/rumors.ts'
 import {
   createProtocolSettings,
   createClocks,
   createTestIdentity,
   createMemberTable,
-} from './fixture.js'
+} from './fixture.ts'
 
 const WALL = 5_000_000
 

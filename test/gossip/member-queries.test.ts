@@ -1,8 +1,8 @@
 /** Compares the member table's fast scans with plain loops over all entries. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { MemberTable } from '../../src/gossip/table/members.js'
-import { createMemberTable, createTestIdentity } from './fixture.js'
+import { MemberTable } from '../../src/gossip/table/members.ts'
+import { createMemberTable, createTestIdentity } from './fixture.ts'
 
 /** Several pages, and enough names for their hashes to collide. */
 const SIZE = 300

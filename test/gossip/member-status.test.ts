@@ -1,6 +1,6 @@
 /** Tests which node a user means by a host ID, name or address. */
 import { expect, test } from '@jest/globals'
-import { findMatchingNodes } from '../../src/gossip/member-status.js'
+import { findMatchingNodes } from '../../src/gossip/member-status.ts'
 
 const NODE = { hostId: 'a1', name: 'n1', address: '10.0.0.1:7946' }
 

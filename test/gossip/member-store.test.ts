@@ -4,14 +4,14 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { NEVER } from '../../src/base/machine.js'
-import type { GossipEvent } from '../../src/gossip/event.js'
-import type { KnownMember } from '../../src/gossip/table/members.js'
-import { MemberStore } from '../../src/gossip/table/member-store.js'
-import { encodeStoredMember, GOSSIP_STORAGE_KEYS } from '../../src/gossip/table/persisted-state.js'
-import { Outbox } from '../../src/gossip/outbox.js'
-import type { MemberState } from '../../src/gossip/precedence.js'
-import { createTestIdentity } from './fixture.js'
+import { NEVER } from '../../src/base/machine.ts'
+import type { GossipEvent } from '../../src/gossip/event.ts'
+import type { KnownMember } from '../../src/gossip/table/members.ts'
+import { MemberStore } from '../../src/gossip/table/member-store.ts'
+import { encodeStoredMember, GOSSIP_STORAGE_KEYS } from '../../src/gossip/table/persisted-state.ts'
+import { Outbox } from '../../src/gossip/outbox.ts'
+import type { MemberState } from '../../src/gossip/precedence.ts'
+import { createTestIdentity } from './fixture.ts'
 
 interface Fixture {
   readonly store: MemberStore

@@ -4,8 +4,8 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { scramble } from '../../src/base/random.js'
-import { computeInstanceId } from '../../src/gossip/identity.js'
+import { scramble } from '../../src/base/random.ts'
+import { computeInstanceId } from '../../src/gossip/identity.ts'
 import {
   MemberTable,
   NO_MEMBER,
@@ -13,10 +13,10 @@ import {
   encodeStateVersion,
   type KnownMember,
   type MemberIndex,
-} from '../../src/gossip/table/members.js'
-import { isGone, isPresent, MEMBER_STATES } from '../../src/gossip/precedence.js'
-import { sample } from '../harness/soak.js'
-import { createTestIdentity, createMemberTable } from './fixture.js'
+} from '../../src/gossip/table/members.ts'
+import { isGone, isPresent, MEMBER_STATES } from '../../src/gossip/precedence.ts'
+import { sample } from '../harness/soak.ts'
+import { createTestIdentity, createMemberTable } from './fixture.ts'
 
 const state = fc.constantFrom(...MEMBER_STATES)
 const number = fc.nat(11)

@@ -4,32 +4,32 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { at } from '../../src/base/assert.js'
-import { Writer } from '../../src/base/bytes.js'
-import { MAX_SPENT_RUMORS } from '../../src/gossip/dissemination/spent-rumors.js'
-import type { MemberUpdate, Rumor } from '../../src/gossip/wire/member-update.js'
+import { at } from '../../src/base/assert.ts'
+import { Writer } from '../../src/base/bytes.ts'
+import { MAX_SPENT_RUMORS } from '../../src/gossip/dissemination/spent-rumors.ts'
+import type { MemberUpdate, Rumor } from '../../src/gossip/wire/member-update.ts'
 import {
   ClusterIdentity,
   computeClusterFingerprint,
-} from '../../src/gossip/wire/cluster-identity.js'
-import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
-import { withMetadataEntry, type MetadataSet } from '../../src/gossip/wire/metadata-set.js'
-import { SELF, type MemberTable } from '../../src/gossip/table/members.js'
-import type { Message } from '../../src/gossip/wire/message.js'
-import { Outbox } from '../../src/gossip/outbox.js'
+} from '../../src/gossip/wire/cluster-identity.ts'
+import { decodeGossipMessage } from '../../src/gossip/wire/codec.ts'
+import { withMetadataEntry, type MetadataSet } from '../../src/gossip/wire/metadata-set.ts'
+import { SELF, type MemberTable } from '../../src/gossip/table/members.ts'
+import type { Message } from '../../src/gossip/wire/message.ts'
+import { Outbox } from '../../src/gossip/outbox.ts'
 import {
   type GossipSendOptions,
   ENCRYPTION_OVERHEAD_BYTES,
   MessageSender,
   RumorWriter,
-} from '../../src/gossip/dissemination/message-sender.js'
-import { RUMOR_CONTENT, RumorQueue } from '../../src/gossip/dissemination/rumors.js'
+} from '../../src/gossip/dissemination/message-sender.ts'
+import { RUMOR_CONTENT, RumorQueue } from '../../src/gossip/dissemination/rumors.ts'
 import {
   createProtocolSettings,
   createClocks,
   createTestIdentity,
   createMemberTable,
-} from './fixture.js'
+} from './fixture.ts'
 
 const MAX_INLINE_BYTES = 256
 const TO = '10.0.0.2:7946'

@@ -5,8 +5,8 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import type { MetadataUpdate } from '../../src/gossip/wire/member-update.js'
-import { Counters } from '../../src/gossip/counters.js'
+import type { MetadataUpdate } from '../../src/gossip/wire/member-update.ts'
+import { Counters } from '../../src/gossip/counters.ts'
 import {
   findMetadataEntry,
   metadataUpdatesAfter,
@@ -14,15 +14,15 @@ import {
   metadataSize,
   withMetadataEntry,
   type MetadataSet,
-} from '../../src/gossip/wire/metadata-set.js'
-import { InformingBudget } from '../../src/gossip/dissemination/informing-budget.js'
-import { MetadataFetches } from '../../src/gossip/dissemination/metadata-fetches.js'
-import { NodeMetadata } from '../../src/gossip/dissemination/node-metadata.js'
-import { NO_MEMBER, SELF, type MemberTable } from '../../src/gossip/table/members.js'
-import { Outbox } from '../../src/gossip/outbox.js'
-import { RumorQueue } from '../../src/gossip/dissemination/rumors.js'
-import { sample } from '../harness/soak.js'
-import { drainEvents, createTestIdentity, createMemberTable } from './fixture.js'
+} from '../../src/gossip/wire/metadata-set.ts'
+import { InformingBudget } from '../../src/gossip/dissemination/informing-budget.ts'
+import { MetadataFetches } from '../../src/gossip/dissemination/metadata-fetches.ts'
+import { NodeMetadata } from '../../src/gossip/dissemination/node-metadata.ts'
+import { NO_MEMBER, SELF, type MemberTable } from '../../src/gossip/table/members.ts'
+import { Outbox } from '../../src/gossip/outbox.ts'
+import { RumorQueue } from '../../src/gossip/dissemination/rumors.ts'
+import { sample } from '../harness/soak.ts'
+import { drainEvents, createTestIdentity, createMemberTable } from './fixture.ts'
 
 const QUOTA_BYTES = 1024
 const OWNER = 1

@@ -4,19 +4,19 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { Random } from '../../src/base/random.js'
+import { Random } from '../../src/base/random.ts'
 import {
   findAllObservers,
   MonitoredPeers,
   findObservers,
   countHashRings,
   findSubjects,
-} from '../../src/gossip/probes/monitored-peers.js'
-import { createIdentity } from '../../src/gossip/identity.js'
-import { RumorQueue } from '../../src/gossip/dissemination/rumors.js'
-import { preloadFromTable } from '../../src/gossip/membership/preset-members.js'
-import { MemberTable, SELF, type MemberIndex } from '../../src/gossip/table/members.js'
-import { createProtocolSettings, createTestIdentity, createMemberTable } from './fixture.js'
+} from '../../src/gossip/probes/monitored-peers.ts'
+import { createIdentity } from '../../src/gossip/identity.ts'
+import { RumorQueue } from '../../src/gossip/dissemination/rumors.ts'
+import { preloadFromTable } from '../../src/gossip/membership/preset-members.ts'
+import { MemberTable, SELF, type MemberIndex } from '../../src/gossip/table/members.ts'
+import { createProtocolSettings, createTestIdentity, createMemberTable } from './fixture.ts'
 
 const settings = createProtocolSettings()
 const ringCount = fc.integer({ min: 1, max: 6 })

@@ -1,10 +1,10 @@
 /** Tests when late acks count as an overload of the cluster, and when that ends. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { OverloadDetector } from '../../src/gossip/probes/overload.js'
-import { MemberTable } from '../../src/gossip/table/members.js'
-import { anySpan, forAll } from '../harness/spans.js'
-import { createTestIdentity } from './fixture.js'
+import { OverloadDetector } from '../../src/gossip/probes/overload.ts'
+import { MemberTable } from '../../src/gossip/table/members.ts'
+import { anySpan, forAll } from '../harness/spans.ts'
+import { createTestIdentity } from './fixture.ts'
 
 const settings = { initialProbeTimeout: 200, slowMemberTimeout: 20_000 }
 

@@ -4,9 +4,9 @@
  */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { NEVER } from '../../src/base/machine.js'
-import { Random } from '../../src/base/random.js'
-import { PendingPings, type PingPurpose } from '../../src/gossip/probes/pending-pings.js'
+import { NEVER } from '../../src/base/machine.ts'
+import { Random } from '../../src/base/random.ts'
+import { PendingPings, type PingPurpose } from '../../src/gossip/probes/pending-pings.ts'
 
 const purpose: PingPurpose = { kind: 'final-ping', index: 1 }
 

@@ -4,19 +4,19 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { at } from '../../src/base/assert.js'
-import { WIRE_NUMBER_LIMIT } from '../../src/gossip/wire/member-update.js'
+import { at } from '../../src/base/assert.ts'
+import { WIRE_NUMBER_LIMIT } from '../../src/gossip/wire/member-update.ts'
 import {
   GOSSIP_STORAGE_KEYS,
   encodeNodeHeader,
   encodeStoredNumber,
   encodeStoredMember,
   restoreGossipState,
-} from '../../src/gossip/table/persisted-state.js'
-import { MEMBER_STATES } from '../../src/gossip/precedence.js'
-import { sample } from '../harness/soak.js'
-import { count, identity } from './arbitrary.js'
-import { createTestIdentity } from './fixture.js'
+} from '../../src/gossip/table/persisted-state.ts'
+import { MEMBER_STATES } from '../../src/gossip/precedence.ts'
+import { sample } from '../harness/soak.ts'
+import { count, identity } from './arbitrary.ts'
+import { createTestIdentity } from './fixture.ts'
 
 const { hostId } = createTestIdentity(0)
 

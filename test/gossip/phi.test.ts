@@ -11,8 +11,8 @@ import {
   MAX_PHI,
   computePhi,
   type PhiSettings,
-} from '../../src/gossip/probes/phi.js'
-import { sample } from '../harness/soak.js'
+} from '../../src/gossip/probes/phi.ts'
+import { sample } from '../harness/soak.ts'
 
 /** Akka's defaults, as far as they apply. */
 const akka: PhiSettings = { phiWindow: 1000, phiMinStdDev: 100, phiAcceptablePause: 0 }

@@ -11,8 +11,8 @@ import {
   MEMBER_STATES,
   supersedes,
   type MemberState,
-} from '../../src/gossip/precedence.js'
-import { sample } from '../harness/soak.js'
+} from '../../src/gossip/precedence.ts'
+import { sample } from '../harness/soak.ts'
 
 interface StateVersion {
   readonly state: MemberState

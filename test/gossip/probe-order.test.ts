@@ -4,10 +4,10 @@
  */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { Random } from '../../src/base/random.js'
-import { SELF, type MemberTable } from '../../src/gossip/table/members.js'
-import { ProbeOrder } from '../../src/gossip/probes/probe-order.js'
-import { createTestIdentity, createMemberTable } from './fixture.js'
+import { Random } from '../../src/base/random.ts'
+import { SELF, type MemberTable } from '../../src/gossip/table/members.ts'
+import { ProbeOrder } from '../../src/gossip/probes/probe-order.ts'
+import { createTestIdentity, createMemberTable } from './fixture.ts'
 
 function createProbeOrder(members: MemberTable, seed: number): ProbeOrder {
   return new ProbeOrder(members, Random.from(seed).fork('rotation'))

@@ -3,13 +3,13 @@
  * evenly over the unreachable targets.
  */
 import { describe, expect, test } from '@jest/globals'
-import { Random } from '../../src/base/random.js'
-import type { MemberTable } from '../../src/gossip/table/members.js'
-import { MissingMembers } from '../../src/gossip/table/missing-members.js'
-import { Outbox } from '../../src/gossip/outbox.js'
-import { Reconnector, type ReconnectAttempt } from '../../src/gossip/membership/reconnect.js'
-import { SeedList } from '../../src/gossip/membership/seeds.js'
-import { createTestIdentity, createMemberTable, createProtocolSettings } from './fixture.js'
+import { Random } from '../../src/base/random.ts'
+import type { MemberTable } from '../../src/gossip/table/members.ts'
+import { MissingMembers } from '../../src/gossip/table/missing-members.ts'
+import { Outbox } from '../../src/gossip/outbox.ts'
+import { Reconnector, type ReconnectAttempt } from '../../src/gossip/membership/reconnect.ts'
+import { SeedList } from '../../src/gossip/membership/seeds.ts'
+import { createTestIdentity, createMemberTable, createProtocolSettings } from './fixture.ts'
 
 const ATTEMPTS_PER_SECOND = 4
 

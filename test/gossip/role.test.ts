@@ -7,7 +7,7 @@ import {
   learnsRing,
   ownsTokens,
   type MemberRole,
-} from '../../src/gossip/role.js'
+} from '../../src/gossip/role.ts'
 
 const ROLES: readonly MemberRole[] = ['storing', 'tie-breaker', 'application-host', 'gossip-only']
 

@@ -1,9 +1,9 @@
 /** Tests round-trip time estimates and the ack timeout derived from them, per member or pooled. */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { MemberLifetime } from '../../src/base/member-lifetime.js'
-import { deviationsForPhi, computePhi } from '../../src/gossip/probes/phi.js'
-import { RttEstimator } from '../../src/gossip/probes/round-trip.js'
+import { MemberLifetime } from '../../src/base/member-lifetime.ts'
+import { deviationsForPhi, computePhi } from '../../src/gossip/probes/phi.ts'
+import { RttEstimator } from '../../src/gossip/probes/round-trip.ts'
 
 const settings = {
   minProbeTimeout: 150,

@@ -4,26 +4,26 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { plainSwim } from '../../simulations/protocols/variants.js'
-import { NEVER } from '../../src/base/machine.js'
-import { Random } from '../../src/base/random.js'
-import { ClusterIdentity } from '../../src/gossip/wire/cluster-identity.js'
-import { NO_MEMBER } from '../../src/gossip/table/members.js'
-import { pickRandomMembers } from '../../src/gossip/table/random-members.js'
-import { Outbox } from '../../src/gossip/outbox.js'
-import { MessageSender, RumorWriter } from '../../src/gossip/dissemination/message-sender.js'
+import { plainSwim } from '../../simulations/protocols/variants.ts'
+import { NEVER } from '../../src/base/machine.ts'
+import { Random } from '../../src/base/random.ts'
+import { ClusterIdentity } from '../../src/gossip/wire/cluster-identity.ts'
+import { NO_MEMBER } from '../../src/gossip/table/members.ts'
+import { pickRandomMembers } from '../../src/gossip/table/random-members.ts'
+import { Outbox } from '../../src/gossip/outbox.ts'
+import { MessageSender, RumorWriter } from '../../src/gossip/dissemination/message-sender.ts'
 import {
   TokenBucket,
   RUMOR_CONTENT,
   GossipRounds,
   RumorQueue,
-} from '../../src/gossip/dissemination/rumors.js'
+} from '../../src/gossip/dissemination/rumors.ts'
 import {
   createProtocolSettings,
   createClocks,
   createTestIdentity,
   createMemberTable,
-} from './fixture.js'
+} from './fixture.ts'
 
 const settings = createProtocolSettings()
 

@@ -4,12 +4,12 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { Writer } from '../../src/base/bytes.js'
+import { Writer } from '../../src/base/bytes.ts'
 import {
   RUMOR_CONTENT,
   RumorQueue,
   type PendingRumor,
-} from '../../src/gossip/dissemination/rumors.js'
+} from '../../src/gossip/dissemination/rumors.ts'
 
 /**
  * Fills a datagram that has space for the given number of rumors.

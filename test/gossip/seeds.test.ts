@@ -1,9 +1,9 @@
 /** Tests the state of seed addresses (trying, joined, foreign) and updates to the seed list. */
 import { describe, expect, test } from '@jest/globals'
-import { Outbox } from '../../src/gossip/outbox.js'
-import type { MemberTable } from '../../src/gossip/table/members.js'
-import { SeedList } from '../../src/gossip/membership/seeds.js'
-import { drainEvents, createTestIdentity, createMemberTable } from './fixture.js'
+import { Outbox } from '../../src/gossip/outbox.ts'
+import type { MemberTable } from '../../src/gossip/table/members.ts'
+import { SeedList } from '../../src/gossip/membership/seeds.ts'
+import { drainEvents, createTestIdentity, createMemberTable } from './fixture.ts'
 
 const LOCAL_ADDRESS = createTestIdentity(0).address
 const A = createTestIdentity(1).address

@@ -1,8 +1,8 @@
 /** Tests that the default gossip settings and every profile are valid and consistent. */
 import { describe, expect, test } from '@jest/globals'
-import { resolveSettings } from '../../src/base/settings.js'
-import { findSettingConflicts } from '../../src/gossip/setting-conflicts.js'
-import { gossipSettings, createGossipSettings } from '../../src/gossip/settings.js'
+import { resolveSettings } from '../../src/base/settings.ts'
+import { findSettingConflicts } from '../../src/gossip/setting-conflicts.ts'
+import { gossipSettings, createGossipSettings } from '../../src/gossip/settings.ts'
 
 const declared = Object.entries(gossipSettings)
 

@@ -1,9 +1,9 @@
 /** Tests which of a member's past silences count towards its mean silence. */
 import { expect, test } from '@jest/globals'
-import { MemberLifetime } from '../../src/base/member-lifetime.js'
-import { SilenceHistory } from '../../src/gossip/detector/silence-history.js'
-import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
-import { createProtocolSettings } from './fixture.js'
+import { MemberLifetime } from '../../src/base/member-lifetime.ts'
+import { SilenceHistory } from '../../src/gossip/detector/silence-history.ts'
+import type { ProtocolSettings } from '../../src/gossip/protocol-settings.ts'
+import { createProtocolSettings } from './fixture.ts'
 
 const MEMBER = 3
 const PRESENT = 12

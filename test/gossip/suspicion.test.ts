@@ -9,10 +9,10 @@ import {
   expectedConfirmations,
   suspicionTimeout,
   type SilenceConditions,
-} from '../../src/gossip/detector/silence-estimate.js'
-import { Suspicions } from '../../src/gossip/detector/suspicions.js'
-import type { ProtocolSettings } from '../../src/gossip/protocol-settings.js'
-import { createProtocolSettings } from './fixture.js'
+} from '../../src/gossip/detector/silence-estimate.ts'
+import { Suspicions } from '../../src/gossip/detector/suspicions.ts'
+import type { ProtocolSettings } from '../../src/gossip/protocol-settings.ts'
+import { createProtocolSettings } from './fixture.ts'
 
 const settings = createProtocolSettings()
 const MEMBER_INDEX = 7

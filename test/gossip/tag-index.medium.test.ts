@@ -4,8 +4,8 @@
  */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { TagIndex } from '../../src/gossip/table/tag-index.js'
-import { sample } from '../harness/soak.js'
+import { TagIndex } from '../../src/gossip/table/tag-index.ts'
+import { sample } from '../harness/soak.ts'
 
 interface Tagged {
   readonly tag: number

@@ -3,9 +3,9 @@
  * every remaining member, including down members, has acknowledged it.
  */
 import { describe, expect, test } from '@jest/globals'
-import { SELF, type MemberTable, type MemberIndex } from '../../src/gossip/table/members.js'
-import { TombstoneCollector } from '../../src/gossip/table/tombstones.js'
-import { createTestIdentity, createMemberTable } from './fixture.js'
+import { SELF, type MemberTable, type MemberIndex } from '../../src/gossip/table/members.ts'
+import { TombstoneCollector } from '../../src/gossip/table/tombstones.ts'
+import { createTestIdentity, createMemberTable } from './fixture.ts'
 
 const MIN_AGE_MS = 3_600_000
 const GONE = 1

@@ -4,9 +4,9 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { Random } from '../../src/base/random.js'
-import { UnverifiedMembers } from '../../src/gossip/table/unverified-members.js'
-import { createTestIdentity } from './fixture.js'
+import { Random } from '../../src/base/random.ts'
+import { UnverifiedMembers } from '../../src/gossip/table/unverified-members.ts'
+import { createTestIdentity } from './fixture.ts'
 
 function createUnverified(count: number, seed = 1): UnverifiedMembers {
   const unverified = new UnverifiedMembers(Random.from(seed))

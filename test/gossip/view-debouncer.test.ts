@@ -4,12 +4,12 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import type { GossipEvent } from '../../src/gossip/event.js'
-import type { Identity } from '../../src/gossip/identity.js'
-import { SELF, type MemberTable } from '../../src/gossip/table/members.js'
-import { Outbox } from '../../src/gossip/outbox.js'
-import { computeCutId, ViewDebouncer } from '../../src/gossip/probes/view-debouncer.js'
-import { drainEvents, createTestIdentity, createMemberTable } from './fixture.js'
+import type { GossipEvent } from '../../src/gossip/event.ts'
+import type { Identity } from '../../src/gossip/identity.ts'
+import { SELF, type MemberTable } from '../../src/gossip/table/members.ts'
+import { Outbox } from '../../src/gossip/outbox.ts'
+import { computeCutId, ViewDebouncer } from '../../src/gossip/probes/view-debouncer.ts'
+import { drainEvents, createTestIdentity, createMemberTable } from './fixture.ts'
 
 const settings = { viewDebounce: 1500, failureDebounce: 2500 }
 

@@ -1,5 +1,5 @@
 /** Builds the last release for Jest's runner. */
-import { buildCommit, LAST_RELEASE } from './release-builds.js'
+import { buildCommit, LAST_RELEASE } from './release-builds.ts'
 
 try {
   buildCommit(LAST_RELEASE)

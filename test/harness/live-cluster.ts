@@ -7,20 +7,20 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { parseApiUrl, callAgent } from '../../src/cli/client/api.js'
-import { followAgent } from '../../src/cli/client/follow.js'
-import { parseDisplayEvent, type DisplayEvent } from '../../src/cli/layout/event-text.js'
-import { listRunningAgents, stopAgents } from '../../src/features/local-cluster/cli/cluster.js'
-import { listLocalAgents } from '../../src/cli/client/local-agents.js'
-import { runCli } from '../../src/cli/run.js'
-import type { ClusterStatus } from '../../src/reports/status.js'
-import { awaitWithTimeout, TEST_TIMEOUT_MS, until } from './until.js'
-import { FakeContext } from '../cli/fake-context.js'
+import { parseApiUrl, callAgent } from '../../src/cli/client/api.ts'
+import { followAgent } from '../../src/cli/client/follow.ts'
+import { parseDisplayEvent, type DisplayEvent } from '../../src/cli/layout/event-text.ts'
+import { listRunningAgents, stopAgents } from '../../src/features/local-cluster/cli/cluster.ts'
+import { listLocalAgents } from '../../src/cli/client/local-agents.ts'
+import { runCli } from '../../src/cli/run.ts'
+import type { ClusterStatus } from '../../src/reports/status.ts'
+import { awaitWithTimeout, TEST_TIMEOUT_MS, until } from './until.ts'
+import { FakeContext } from '../cli/fake-context.ts'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 
-export { ensureBuilt } from './built.js'
-export { freeBasePort } from './ports.js'
+export { ensureBuilt } from './built.ts'
+export { freeBasePort } from './ports.ts'
 
 /** The upgrade step for a cluster that a release before 0.12.0 started without a key. */
 export const WITHOUT_KEY = { MURMUR_ENCRYPTION: 'off' }

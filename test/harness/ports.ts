@@ -9,8 +9,8 @@
 import { randomInt } from 'node:crypto'
 import { createSocket, type Socket } from 'node:dgram'
 import { once } from 'node:events'
-import { isPortFree } from '../../src/features/local-cluster/cli/ports.js'
-import { until } from './until.js'
+import { isPortFree } from '../../src/features/local-cluster/cli/ports.ts'
+import { until } from './until.ts'
 
 /** A range of ports, divided into blocks. The first port of each block is its lock. */
 interface PortPool {

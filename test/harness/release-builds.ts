@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { findDifference, NPM_CI, readLockPackages } from '../../scripts/install.mjs'
 
-export { LAST_RELEASE } from '../released/fixtures.js'
+export { LAST_RELEASE } from '../released/fixtures.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const CACHE = join(root, '.murmur/released')

@@ -2,7 +2,7 @@
 import { createSocket, type Socket as UdpSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
-import { freePort } from './ports.js'
+import { freePort } from './ports.ts'
 
 const HOST = '127.0.0.1'
 

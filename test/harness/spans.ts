@@ -3,7 +3,7 @@
  * log-uniform, so that milliseconds, hours and years occur equally often.
  */
 import * as fc from 'fast-check'
-import type { Millis } from '../../src/base/machine.js'
+import type { Millis } from '../../src/base/machine.ts'
 
 const TEN_YEARS_MS: Millis = 10 * 366 * 86_400_000
 

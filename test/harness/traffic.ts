@@ -1,8 +1,8 @@
 /** Counts what each node of a simulated cluster sends, for tests that bound the cost of an event. */
-import { STREAM_IDLE_TIMEOUT_MS, type Millis } from '../../src/base/machine.js'
-import type { VirtualHost } from '../../simulations/engine/host.js'
-import type { SentMessage } from '../../simulations/engine/network.js'
-import type { World } from '../../simulations/engine/world.js'
+import { STREAM_IDLE_TIMEOUT_MS, type Millis } from '../../src/base/machine.ts'
+import type { VirtualHost } from '../../simulations/engine/host.ts'
+import type { SentMessage } from '../../simulations/engine/network.ts'
+import type { World } from '../../simulations/engine/world.ts'
 
 export interface Traffic {
   /** Datagrams and stream frames. */

@@ -1,6 +1,6 @@
 /** A virtual clock for tests. It jumps to the next timer after each turn of the event loop. */
 import { setImmediate as turn } from 'node:timers/promises'
-import type { StopSignal, WorkerClock } from '../../src/base/timers.js'
+import type { StopSignal, WorkerClock } from '../../src/base/timers.ts'
 
 interface Timer {
   readonly at: number

@@ -2,8 +2,8 @@
 import { expect, test } from '@jest/globals'
 import { spawn } from 'node:child_process'
 import { findOnPath } from '../../scripts/mdbook.mjs'
-import { ensureBuilt } from '../harness/built.js'
-import { waitForExit } from '../harness/live-cluster.js'
+import { ensureBuilt } from '../harness/built.ts'
+import { waitForExit } from '../harness/live-cluster.ts'
 
 const TOOLS = ['go', 'cc', 'ip', 'nft']
 const canRun =
@@ -24,16 +24,7 @@ testAsRoot.each([
   'the judge finds no violation in the workload $kind (seed $seed)',
   async ({ kind, seed, flags }) => {
     await ensureBuilt()
-    const args = [
-      '--import',
-      'tsx',
-      'test/linearizability/run.ts',
-      '--kind',
-      kind,
-      '--seed',
-      String(seed),
-      ...flags,
-    ]
+    const args = ['test/linearizability/run.ts', '--kind', kind, '--seed', String(seed), ...flags]
     const { code, out, err } = await waitForExit(spawn(process.execPath, args))
     // The output is included only to make a failure readable.
     expect({ code, output: code === 0 ? '' : out + err }).toEqual({ code: 0, output: '' })

@@ -1,12 +1,12 @@
 /**
  * Builds and runs the judge, the fault-injection test harness:
- * `node --import tsx test/linearizability/run.ts --kind rows`. README.md lists its options.
+ * `node test/linearizability/run.ts --kind rows`. README.md lists its options.
  */
 import { execFileSync, spawn } from 'node:child_process'
 import { mkdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import process from 'node:process'
-import { buildCommit, LAST_RELEASE } from '../harness/release-builds.js'
+import { buildCommit, LAST_RELEASE } from '../harness/release-builds.ts'
 
 const here = import.meta.dirname
 const root = join(here, '../..')

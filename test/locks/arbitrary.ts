@@ -1,8 +1,8 @@
 /** fast-check generators for every message of the lock protocol. */
 import * as fc from 'fast-check'
-import type { LockMessage, LockBody } from '../../src/locks/lock-message.js'
-import type { Holder, LockValue, SessionId } from '../../src/locks/lock.js'
-import { hostId } from '../cluster/arbitrary.js'
+import type { LockMessage, LockBody } from '../../src/locks/lock-message.ts'
+import type { Holder, LockValue, SessionId } from '../../src/locks/lock.ts'
+import { hostId } from '../cluster/arbitrary.ts'
 
 const count = fc.nat(1_000_000_000)
 const flag = fc.boolean()

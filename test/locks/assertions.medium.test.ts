@@ -1,13 +1,13 @@
 /** The assertions of acceptors and proposers check local invariants: no input can trigger them. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { Random } from '../../src/base/random.js'
-import { encodeLockMessage, type LockMessage } from '../../src/locks/lock-message.js'
-import { VALUE_REGISTER_PREFIX } from '../../src/locks/lock.js'
-import { LockRegisters } from '../../src/locks/lock-registers.js'
-import { sample } from '../harness/soak.js'
-import { lockMessage } from './arbitrary.js'
-import { LockCluster } from './lock-cluster.js'
+import { Random } from '../../src/base/random.ts'
+import { encodeLockMessage, type LockMessage } from '../../src/locks/lock-message.ts'
+import { VALUE_REGISTER_PREFIX } from '../../src/locks/lock.ts'
+import { LockRegisters } from '../../src/locks/lock-registers.ts'
+import { sample } from '../harness/soak.ts'
+import { lockMessage } from './arbitrary.ts'
+import { LockCluster } from './lock-cluster.ts'
 
 const AGENTS = ['n1', 'n2', 'n3', 'n4']
 const VALUE_REGISTER = `${VALUE_REGISTER_PREFIX}doc`

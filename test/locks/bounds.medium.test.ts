@@ -3,8 +3,8 @@
  * releases its locks hits a limit.
  */
 import { expect, test } from '@jest/globals'
-import { sample } from '../harness/soak.js'
-import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
+import { sample } from '../harness/soak.ts'
+import { LockCluster, LEASE_TTL_MS } from './lock-cluster.ts'
 
 /** Counts the entries of all collections reachable from a value. */
 function countEntries(value: unknown, seen = new Set<unknown>()): number {

@@ -3,7 +3,7 @@
  * time.
  */
 import { expect, test } from '@jest/globals'
-import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
+import { LockCluster, LEASE_TTL_MS } from './lock-cluster.ts'
 
 /**
  * Returns the kind of the first event for a request, which is all that a single-attempt caller

@@ -1,21 +1,21 @@
 /** Leases, backoffs and lock messages stay meaningful for any duration or count. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { MAX_VARINT } from '../../src/base/bytes.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { Random } from '../../src/base/random.js'
-import { hostIdFromWords } from '../../src/gossip/identity.js'
-import { protocolSettings } from '../../src/gossip/protocol-settings.js'
-import { FragmentTransport } from '../../src/locks/fragments.js'
-import { Lease } from '../../src/locks/lease.js'
+import { MAX_VARINT } from '../../src/base/bytes.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { Random } from '../../src/base/random.ts'
+import { hostIdFromWords } from '../../src/gossip/identity.ts'
+import { protocolSettings } from '../../src/gossip/protocol-settings.ts'
+import { FragmentTransport } from '../../src/locks/fragments.ts'
+import { Lease } from '../../src/locks/lease.ts'
 import {
   decodeLockMessage,
   encodeLockMessage,
   type LockBody,
-} from '../../src/locks/lock-message.js'
-import { LockOutbox } from '../../src/locks/lock-outbox.js'
-import { computeBallotBackoff } from '../../src/locks/timing.js'
-import { anyCount, anySpan, ascending, forAll } from '../harness/spans.js'
+} from '../../src/locks/lock-message.ts'
+import { LockOutbox } from '../../src/locks/lock-outbox.ts'
+import { computeBallotBackoff } from '../../src/locks/timing.ts'
+import { anyCount, anySpan, ascending, forAll } from '../harness/spans.ts'
 
 const host = hostIdFromWords(1, 2, 3, 4)
 const session = { host, generation: 1, number: 1, ttl: 10_000 }

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals'
-import { EarlyMessages, type EarlyMessage } from '../../src/locks/early-messages.js'
-import { hostIdFor } from '../cluster/fixture.js'
+import { EarlyMessages, type EarlyMessage } from '../../src/locks/early-messages.ts'
+import { hostIdFor } from '../cluster/fixture.ts'
 
 function createEarlyMessage(receivedAt: number, bytes: number): EarlyMessage {
   const head = { sender: hostIdFor('n1'), cluster: 1, configurationEpoch: 2, writeCount: 0 }

@@ -1,13 +1,13 @@
 /** Tests the binary encoding of lock protocol messages. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { assertDefined } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.ts'
 import {
   isLockMessage,
   encodeLockMessage,
   decodeLockMessage,
-} from '../../src/locks/lock-message.js'
-import { lockMessage } from './arbitrary.js'
+} from '../../src/locks/lock-message.ts'
+import { lockMessage } from './arbitrary.ts'
 
 test('every lock message round-trips', async () => {
   await fc.assert(

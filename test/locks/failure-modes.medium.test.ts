@@ -3,9 +3,9 @@
  * combines the failures at random.
  */
 import { describe, expect, test } from '@jest/globals'
-import { FencedCounter } from '../../simulations/swarm/locks/checkers/fenced-counter.js'
-import { sample } from '../harness/soak.js'
-import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
+import { FencedCounter } from '../../simulations/swarm/locks/checkers/fenced-counter.ts'
+import { sample } from '../harness/soak.ts'
+import { LockCluster, LEASE_TTL_MS } from './lock-cluster.ts'
 
 /** Voters wait 2% longer than the lease, and waiters poll them periodically. */
 const MAX_TAKEOVER_MS = LEASE_TTL_MS * 1.02 + 1000

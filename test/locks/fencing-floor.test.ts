@@ -1,8 +1,8 @@
 /** Tests what a rise of the fencing floor does to held locks and to new tokens. */
 import { describe, expect, test } from '@jest/globals'
-import { toClockBallot } from '../../src/locks/clock-ballot.js'
-import { SENT_BALLOT_LIMIT } from '../../src/locks/lock-message.js'
-import { LEASE_TTL_MS, LockCluster } from './lock-cluster.js'
+import { toClockBallot } from '../../src/locks/clock-ballot.ts'
+import { SENT_BALLOT_LIMIT } from '../../src/locks/lock-message.ts'
+import { LEASE_TTL_MS, LockCluster } from './lock-cluster.ts'
 
 /** Raises the floor, and runs until the handover has ended. Returns the floor as a token. */
 function raiseFloor({ world }: LockCluster, time = Math.floor(world.wallTime)): number {

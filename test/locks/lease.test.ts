@@ -1,11 +1,11 @@
 /** Tests lock sessions: the holder's lease, and how voters track sessions. */
 import { expect, test } from '@jest/globals'
-import { Lease } from '../../src/locks/lease.js'
-import { LockOutbox } from '../../src/locks/lock-outbox.js'
-import { CLIENT_STOP_MS } from '../../src/locks/timing.js'
-import { hostIdFor } from '../cluster/fixture.js'
-import { SessionTable } from '../../src/locks/session-table.js'
-import { LEASE_TTL_MS } from './lock-cluster.js'
+import { Lease } from '../../src/locks/lease.ts'
+import { LockOutbox } from '../../src/locks/lock-outbox.ts'
+import { CLIENT_STOP_MS } from '../../src/locks/timing.ts'
+import { hostIdFor } from '../cluster/fixture.ts'
+import { SessionTable } from '../../src/locks/session-table.ts'
+import { LEASE_TTL_MS } from './lock-cluster.ts'
 
 test('after a lost lease, the next session is not renewed until the holder has had time to stop, even if the voters change', () => {
   const outbox = new LockOutbox()

@@ -1,8 +1,8 @@
 /** Tests listing and inspecting locks while voters disagree, in virtual time. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import { HIGHEST_BALLOT_NAME } from '../../src/locks/lock.js'
-import { LockCluster, LEASE_TTL_MS, type LockEventOfKind } from './lock-cluster.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { HIGHEST_BALLOT_NAME } from '../../src/locks/lock.ts'
+import { LockCluster, LEASE_TTL_MS, type LockEventOfKind } from './lock-cluster.ts'
 
 class QueryCluster extends LockCluster {
   private queries = 0

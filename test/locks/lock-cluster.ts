@@ -2,14 +2,14 @@
  * A test fixture for locks: a few simulated agents that run only the lock protocol, with helpers
  * that act as their callers.
  */
-import { assertDefined } from '../../src/base/assert.js'
-import type { Millis } from '../../src/base/machine.js'
-import type { LockEvent } from '../../src/locks/lock-event.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import type { LockEvent } from '../../src/locks/lock-event.ts'
 import {
   LockWorld,
   type VirtualLockHost,
   type LockWorldOptions,
-} from '../../simulations/swarm/locks/simulated-parts/lock-world.js'
+} from '../../simulations/swarm/locks/simulated-parts/lock-world.ts'
 
 export type LockEventKind = LockEvent['kind']
 export type LockEventOfKind<K extends LockEventKind> = Extract<LockEvent, { kind: K }>

@@ -1,7 +1,7 @@
 /** Tests a lock with many waiters on one agent. */
 import { expect, test } from '@jest/globals'
-import { NOTIFIED_QUEUE_HEAD_LENGTH } from '../../src/locks/caller-queues.js'
-import { LockCluster } from './lock-cluster.js'
+import { NOTIFIED_QUEUE_HEAD_LENGTH } from '../../src/locks/caller-queues.ts'
+import { LockCluster } from './lock-cluster.ts'
 
 /**
  * Queues `waiting` requests for one lock on one agent, and returns the number of events emitted at

@@ -1,14 +1,14 @@
 /** Tests that writes to a value register make progress despite packet loss and slow links. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import type { Effect, Millis } from '../../src/base/machine.js'
-import { Random } from '../../src/base/random.js'
-import { FragmentTransport, decodeFragment } from '../../src/locks/fragments.js'
-import { VALUE_REGISTER_PREFIX } from '../../src/locks/lock.js'
-import type { LockEvent } from '../../src/locks/lock-event.js'
-import { LockOutbox } from '../../src/locks/lock-outbox.js'
-import type { Link } from '../../simulations/engine/links.js'
-import { LockCluster } from './lock-cluster.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import type { Effect, Millis } from '../../src/base/machine.ts'
+import { Random } from '../../src/base/random.ts'
+import { FragmentTransport, decodeFragment } from '../../src/locks/fragments.ts'
+import { VALUE_REGISTER_PREFIX } from '../../src/locks/lock.ts'
+import type { LockEvent } from '../../src/locks/lock-event.ts'
+import { LockOutbox } from '../../src/locks/lock-outbox.ts'
+import type { Link } from '../../simulations/engine/links.ts'
+import { LockCluster } from './lock-cluster.ts'
 
 const NAME = `${VALUE_REGISTER_PREFIX}shop`
 

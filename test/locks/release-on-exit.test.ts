@@ -3,7 +3,7 @@
  * holder dies.
  */
 import { expect, test } from '@jest/globals'
-import { LockCluster } from './lock-cluster.js'
+import { LockCluster } from './lock-cluster.ts'
 
 test('release messages free the locks of a dead holder at once, even if a voter missed the grant', () => {
   const cluster = new LockCluster(5, 3)

@@ -1,9 +1,9 @@
 /** Tests locks across restarts of agents and voters. */
 import { expect, test } from '@jest/globals'
-import { injectDisturbance } from '../../simulations/engine/disturbance.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { encodeLockMessage, decodeLockMessage } from '../../src/locks/lock-message.js'
-import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
+import { injectDisturbance } from '../../simulations/engine/disturbance.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { encodeLockMessage, decodeLockMessage } from '../../src/locks/lock-message.ts'
+import { LockCluster, LEASE_TTL_MS } from './lock-cluster.ts'
 
 test('once the startup grace period of a restarted voter ends, another voter can stop without delaying grants', () => {
   const cluster = new LockCluster(4, 3)

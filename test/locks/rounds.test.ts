@@ -1,7 +1,7 @@
 /** Counts the round trips to the voters that acquiring a lock takes, in virtual time. */
 import { expect, test } from '@jest/globals'
-import type { Millis } from '../../src/base/machine.js'
-import { LockCluster } from './lock-cluster.js'
+import type { Millis } from '../../src/base/machine.ts'
+import { LockCluster } from './lock-cluster.ts'
 
 const LINK_DELAY_MS: Millis = 50
 /**

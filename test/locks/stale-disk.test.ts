@@ -1,6 +1,6 @@
 /** An acceptor restarts with a disk that was rolled back, around a reconfiguration. */
 import { expect, test } from '@jest/globals'
-import { LockCluster } from './lock-cluster.js'
+import { LockCluster } from './lock-cluster.ts'
 
 const ALL = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6', 'n7']
 const HOLDER = 'n6'

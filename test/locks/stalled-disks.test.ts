@@ -3,7 +3,7 @@
  * beside the cleanup of rows. A ring change makes all voters clean up at once.
  */
 import { expect, test } from '@jest/globals'
-import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
+import { LockCluster, LEASE_TTL_MS } from './lock-cluster.ts'
 
 test('no lease is lost while the writes of all voters wait, although no lock is granted', () => {
   const cluster = new LockCluster(4, 3)

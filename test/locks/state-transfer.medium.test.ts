@@ -1,13 +1,13 @@
 /** Tests the transfer of lock registers from the previous voters to a new voter. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import { encodeLockMessage } from '../../src/locks/lock-message.js'
-import { LockOutbox } from '../../src/locks/lock-outbox.js'
-import { MAX_IDLE_REGISTERS } from '../../src/locks/lock-registers.js'
-import { EMPTY_LOCK_STATE, type RestoredLocks } from '../../src/locks/stored-locks.js'
-import { LockAcceptor } from '../../src/locks/acceptor.js'
-import { hostIdFor } from '../cluster/fixture.js'
-import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { encodeLockMessage } from '../../src/locks/lock-message.ts'
+import { LockOutbox } from '../../src/locks/lock-outbox.ts'
+import { MAX_IDLE_REGISTERS } from '../../src/locks/lock-registers.ts'
+import { EMPTY_LOCK_STATE, type RestoredLocks } from '../../src/locks/stored-locks.ts'
+import { LockAcceptor } from '../../src/locks/acceptor.ts'
+import { hostIdFor } from '../cluster/fixture.ts'
+import { LockCluster, LEASE_TTL_MS } from './lock-cluster.ts'
 
 const LOCK_COUNT = 12_000
 const A = hostIdFor('n1')

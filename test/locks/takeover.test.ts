@@ -1,9 +1,9 @@
 /** A waiter takes a lock over from a holder whose lease the acceptors have revoked. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import { encodeLockMessage, decodeLockMessage } from '../../src/locks/lock-message.js'
-import type { LockMessage } from '../../src/locks/lock-message.js'
-import { LockCluster } from './lock-cluster.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { encodeLockMessage, decodeLockMessage } from '../../src/locks/lock-message.ts'
+import type { LockMessage } from '../../src/locks/lock-message.ts'
+import { LockCluster } from './lock-cluster.ts'
 
 const TTL_MS = 2000
 /** Longer than an acceptor waits before it may revoke a silent lease. */

@@ -1,8 +1,8 @@
 /** After a recovery, ballots restart from the wall clock. Fencing tokens must still rise. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import { restoreLocks, createStatusWrite } from '../../src/locks/stored-locks.js'
-import { LockCluster } from './lock-cluster.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { restoreLocks, createStatusWrite } from '../../src/locks/stored-locks.ts'
+import { LockCluster } from './lock-cluster.ts'
 
 const GRACE_PERIOD_MS = 60_000
 const BALLOTS_PER_MS = 128

@@ -3,17 +3,17 @@
  * in virtual time. test/simulations/swarm/seeds.slow.test.ts tests them under random failures.
  */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import type { ValueCommand } from '../../src/locks/lock-event.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import type { ValueCommand } from '../../src/locks/lock-event.ts'
 import {
   MAX_TRACKED_WRITERS,
   MAX_REGISTER_VALUE_BYTES,
   VALUE_REGISTER_PREFIX,
-} from '../../src/locks/lock.js'
-import { ENCRYPTION_OVERHEAD_BYTES } from '../../src/gossip/dissemination/message-sender.js'
-import { bootstrapCluster } from '../cluster/simulated/ring-helpers.js'
-import { nth } from '../gossip/simulated/cluster-helpers.js'
-import { LockCluster, type LockEventOfKind } from './lock-cluster.js'
+} from '../../src/locks/lock.ts'
+import { ENCRYPTION_OVERHEAD_BYTES } from '../../src/gossip/dissemination/message-sender.ts'
+import { bootstrapCluster } from '../cluster/simulated/ring-helpers.ts'
+import { nth } from '../gossip/simulated/cluster-helpers.ts'
+import { LockCluster, type LockEventOfKind } from './lock-cluster.ts'
 
 const NAME = `${VALUE_REGISTER_PREFIX}shop`
 

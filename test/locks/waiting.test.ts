@@ -3,9 +3,9 @@
  * waiters that crash.
  */
 import { expect, test } from '@jest/globals'
-import { MAX_LOCK_NAME_BYTES } from '../../src/locks/lock.js'
-import { MAX_DATAGRAM_BYTES } from '../../src/gossip/dissemination/message-sender.js'
-import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
+import { MAX_LOCK_NAME_BYTES } from '../../src/locks/lock.ts'
+import { MAX_DATAGRAM_BYTES } from '../../src/gossip/dissemination/message-sender.ts'
+import { LockCluster, LEASE_TTL_MS } from './lock-cluster.ts'
 
 test.each([0, 2, 3, 7])('a released lock skips %i dead waiters quickly', (dead) => {
   const cluster = new LockCluster(dead + 5, 3)

@@ -10,11 +10,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { at } from '../../src/base/assert.js'
-import { freeAddress } from '../harness/ports.js'
-import { sample } from '../harness/soak.js'
-import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
-import type { MemberReport } from './member-process.js'
+import { at } from '../../src/base/assert.ts'
+import { freeAddress } from '../harness/ports.ts'
+import { sample } from '../harness/soak.ts'
+import { TEST_TIMEOUT_MS, until } from '../harness/until.ts'
+import type { MemberReport } from './member-process.ts'
 
 const LOOPING_MEMBERS = 20
 const RESTARTS = sample(600, 40)

@@ -1,7 +1,7 @@
 /** A fixture that starts gossip-only members with short intervals, and stops them after each test. */
 import { afterEach } from '@jest/globals'
-import { createMembership } from '../../src/entry/gossip.js'
-import type { Membership, MembershipOptions } from '../../src/entry/gossip.js'
+import { createMembership } from '../../src/entry/gossip.ts'
+import type { Membership, MembershipOptions } from '../../src/entry/gossip.ts'
 
 export interface ObservedMember {
   readonly membership: Membership

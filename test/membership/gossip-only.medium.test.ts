@@ -1,19 +1,19 @@
 /** Tests members that come and go, with the state machine of `createMembership` in virtual time. */
 import { describe, expect, test } from '@jest/globals'
-import { injectFault } from '../../simulations/engine/fault.js'
-import type { VirtualHost } from '../../simulations/engine/host.js'
-import { LibraryNode } from '../../simulations/engine/library-node.js'
-import { World, type WorldOptions } from '../../simulations/engine/world.js'
-import { assert } from '../../src/base/assert.js'
-import { NO_MEMBER, SELF } from '../../src/gossip/table/members.js'
-import type { MemberMetadata } from '../../src/membership/metadata.js'
+import { injectFault } from '../../simulations/engine/fault.ts'
+import type { VirtualHost } from '../../simulations/engine/host.ts'
+import { LibraryNode } from '../../simulations/engine/library-node.ts'
+import { World, type WorldOptions } from '../../simulations/engine/world.ts'
+import { assert } from '../../src/base/assert.ts'
+import { NO_MEMBER, SELF } from '../../src/gossip/table/members.ts'
+import type { MemberMetadata } from '../../src/membership/metadata.ts'
 import {
   findEvents,
   formCluster,
   getGossipView,
   hasGossipConverged,
-} from '../gossip/simulated/cluster-helpers.js'
-import { listDistinctDigests, nth } from '../gossip/simulated/cluster-helpers.js'
+} from '../gossip/simulated/cluster-helpers.ts'
+import { listDistinctDigests, nth } from '../gossip/simulated/cluster-helpers.ts'
 
 const MINUTE_MS = 60_000
 

@@ -1,7 +1,7 @@
 /** Gives tests access to a membership's member table, which applications cannot see. */
-import { assert } from '../../src/base/assert.js'
-import type { Membership } from '../../src/entry/gossip.js'
-import { MemberMachine } from '../../src/membership/member-machine.js'
+import { assert } from '../../src/base/assert.ts'
+import type { Membership } from '../../src/entry/gossip.ts'
+import { MemberMachine } from '../../src/membership/member-machine.ts'
 
 export function getMachine(membership: Membership): MemberMachine {
   const machine: unknown = Reflect.get(membership, 'machine')

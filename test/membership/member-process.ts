@@ -1,6 +1,6 @@
 /** A process with one gossip-only member. It answers every IPC message with a `MemberReport`. */
-import { createMembership, type MembershipOptions } from '../../src/entry/gossip.js'
-import { getMachine } from './machine.js'
+import { createMembership, type MembershipOptions } from '../../src/entry/gossip.ts'
+import { getMachine } from './machine.ts'
 
 export interface MemberReport {
   readonly id: string

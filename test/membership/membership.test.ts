@@ -1,13 +1,13 @@
 /** Tests `createMembership` among gossip-only members, on real sockets. */
 import { describe, expect, test } from '@jest/globals'
 import { once } from 'node:events'
-import { createMembership, MembershipError } from '../../src/entry/gossip.js'
-import type { MembershipOptions } from '../../src/entry/gossip.js'
-import { encodeJoinToken } from '../../src/agent/keys/join-token.js'
-import { createKey } from '../../src/agent/keys/keyring.js'
-import { until } from '../harness/until.js'
-import { findMetadata, listNames, setUpMembershipFixture } from './fixture.js'
-import { freeAddress } from '../harness/ports.js'
+import { createMembership, MembershipError } from '../../src/entry/gossip.ts'
+import type { MembershipOptions } from '../../src/entry/gossip.ts'
+import { encodeJoinToken } from '../../src/agent/keys/join-token.ts'
+import { createKey } from '../../src/agent/keys/keyring.ts'
+import { until } from '../harness/until.ts'
+import { findMetadata, listNames, setUpMembershipFixture } from './fixture.ts'
+import { freeAddress } from '../harness/ports.ts'
 
 const KEY = Buffer.alloc(32, 0xab)
 const HEX_KEY = KEY.toString('hex')

@@ -1,12 +1,12 @@
 /** Property test: a change of metadata is applied completely or rejected without any effect. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { Random } from '../../src/base/random.js'
-import { createGossipSettings } from '../../src/gossip/settings.js'
-import { decodeTags } from '../../src/gossip/tags.js'
-import { MembershipError } from '../../src/membership/error.js'
-import { MemberMachine } from '../../src/membership/member-machine.js'
-import { createTestIdentity } from '../gossip/fixture.js'
+import { Random } from '../../src/base/random.ts'
+import { createGossipSettings } from '../../src/gossip/settings.ts'
+import { decodeTags } from '../../src/gossip/tags.ts'
+import { MembershipError } from '../../src/membership/error.ts'
+import { MemberMachine } from '../../src/membership/member-machine.ts'
+import { createTestIdentity } from '../gossip/fixture.ts'
 
 const QUOTA_BYTES = 1024
 const LONG_KEYS = Array.from({ length: 20 }, (_, i) => `${'k'.repeat(50)}${i}`)

@@ -10,12 +10,12 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
-import { buildCommit, LAST_RELEASE } from '../harness/release-builds.js'
-import type { ClusterMember } from '../../src/entry/gossip.js'
-import { freeAddress } from '../harness/ports.js'
-import { until } from '../harness/until.js'
-import { findMetadata, listNames, setUpMembershipFixture } from './fixture.js'
-import { getMachine } from './machine.js'
+import { buildCommit, LAST_RELEASE } from '../harness/release-builds.ts'
+import type { ClusterMember } from '../../src/entry/gossip.ts'
+import { freeAddress } from '../harness/ports.ts'
+import { until } from '../harness/until.ts'
+import { findMetadata, listNames, setUpMembershipFixture } from './fixture.ts'
+import { getMachine } from './machine.ts'
 
 const startMember = setUpMembershipFixture()
 

@@ -1,14 +1,14 @@
 /** Tests gossip-only members in one cluster with full agents. */
 import { expect, test } from '@jest/globals'
 import { join } from 'node:path'
-import { openKeyring, writeKeyring } from '../../src/agent/disk/keyring-file.js'
-import { generateKey } from '../../src/agent/keys/keyring.js'
-import { reloadWatchedFiles } from '../../src/agent/system/file-watch.js'
-import { Client } from '../../src/client/index.js'
-import type { Agent } from '../../src/index.js'
-import { until } from '../harness/until.js'
-import { setUpAgentFixture } from '../agent/agent-fixture.js'
-import { findMetadata, listNames, setUpMembershipFixture } from './fixture.js'
+import { openKeyring, writeKeyring } from '../../src/agent/disk/keyring-file.ts'
+import { generateKey } from '../../src/agent/keys/keyring.ts'
+import { reloadWatchedFiles } from '../../src/agent/system/file-watch.ts'
+import { Client } from '../../src/client/index.ts'
+import type { Agent } from '../../src/index.ts'
+import { until } from '../harness/until.ts'
+import { setUpAgentFixture } from '../agent/agent-fixture.ts'
+import { findMetadata, listNames, setUpMembershipFixture } from './fixture.ts'
 
 const { base, start: startAgent } = setUpAgentFixture({ api: '127.0.0.1:0' })
 const startMember = setUpMembershipFixture()

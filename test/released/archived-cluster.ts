@@ -1,18 +1,18 @@
 /** A local cluster that a released build stored in an archive, and that this build starts. */
 import { execFileSync } from 'node:child_process'
-import { readBoundedFile } from '../../src/agent/configuration/configuration-file.js'
-import { loadConfiguration } from '../../src/agent/configuration/configuration.js'
-import { addAgentCommand } from '../../src/cli/agent-command.js'
-import { createBaseProgram } from '../../src/cli/base-program.js'
-import { runAgent, type Agent } from '../../src/compose/agent.js'
+import { readBoundedFile } from '../../src/agent/configuration/configuration-file.ts'
+import { loadConfiguration } from '../../src/agent/configuration/configuration.ts'
+import { addAgentCommand } from '../../src/cli/agent-command.ts'
+import { createBaseProgram } from '../../src/cli/base-program.ts'
+import { runAgent, type Agent } from '../../src/compose/agent.ts'
 import {
   requireLocalAgent,
   requireLocalState,
-} from '../../src/features/local-cluster/cli/cluster.js'
-import { buildAgentArguments } from '../../src/features/local-cluster/cli/process.js'
-import { FakeContext } from '../cli/fake-context.js'
-import { LiveCluster, WITHOUT_KEY } from '../harness/live-cluster.js'
-import { RELEASES } from './fixtures.js'
+} from '../../src/features/local-cluster/cli/cluster.ts'
+import { buildAgentArguments } from '../../src/features/local-cluster/cli/process.ts'
+import { FakeContext } from '../cli/fake-context.ts'
+import { LiveCluster, WITHOUT_KEY } from '../harness/live-cluster.ts'
+import { RELEASES } from './fixtures.ts'
 
 /** From 0.12.0 on, local agents have the loopback key. */
 const FIRST_LEVEL_WITH_KEY = 14

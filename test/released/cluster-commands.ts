@@ -1,9 +1,9 @@
 /** Released command lines that need agents, in the order of an operator's session. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Client } from '../../src/client/client.js'
-import { freeBasePort, type LiveCluster } from '../harness/live-cluster.js'
-import { until } from '../harness/until.js'
+import { Client } from '../../src/client/client.ts'
+import { freeBasePort, type LiveCluster } from '../harness/live-cluster.ts'
+import { until } from '../harness/until.ts'
 
 export interface Operator {
   /** Runs a command that changes something. */

@@ -1,10 +1,10 @@
 /** Every command and flag of the last release still exists. */
 import { expect, test } from '@jest/globals'
 import type { Command } from 'commander'
-import { addSimulations } from '../../simulations/command/commands.js'
-import { buildProgram } from '../../src/cli/program.js'
-import { FakeContext } from '../cli/fake-context.js'
-import { LAST_RELEASE, readFixture } from './fixtures.js'
+import { addSimulations } from '../../simulations/command/commands.ts'
+import { buildProgram } from '../../src/cli/program.ts'
+import { FakeContext } from '../cli/fake-context.ts'
+import { LAST_RELEASE, readFixture } from './fixtures.ts'
 
 const context = new FakeContext()
 const program = buildProgram(context)

@@ -1,7 +1,7 @@
 /** The released builds, and the layout of the fixtures that were recorded from them. */
 import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
-import type { JoiningNode } from '../../src/cluster/change-request.js'
+import type { JoiningNode } from '../../src/cluster/change-request.ts'
 
 /** Version 0.12.0. Checks of mixed-version clusters run it beside this build. */
 export const LAST_RELEASE = '81d04116d'

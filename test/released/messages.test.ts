@@ -4,8 +4,8 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { readdirSync } from 'node:fs'
-import { assertDefined } from '../../src/base/assert.js'
-import { formats } from '../decoders/formats.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { formats } from '../decoders/formats.ts'
 import {
   fromHex,
   LAST_RELEASE,
@@ -13,7 +13,7 @@ import {
   toHex,
   toPlainJson,
   type MessageSample,
-} from './fixtures.js'
+} from './fixtures.ts'
 
 const FILES = [
   ...readdirSync('test/released').filter((name) => name.startsWith('stored-')),

@@ -3,9 +3,9 @@ import { afterAll, expect, test } from '@jest/globals'
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import * as v from 'valibot'
-import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
-import { buildCommit, LAST_RELEASE } from '../harness/release-builds.js'
-import { until } from '../harness/until.js'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.ts'
+import { buildCommit, LAST_RELEASE } from '../harness/release-builds.ts'
+import { until } from '../harness/until.ts'
 
 const cluster = new LiveCluster()
 let host: ChildProcess | undefined

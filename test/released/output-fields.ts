@@ -5,11 +5,11 @@
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { STORE_FILE } from '../../simulations/command/sweep/run-store.js'
-import { FORMER_SETTINGS } from '../../src/base/former-settings.js'
-import { parseCsv } from '../../src/features/kv/cli/rows/csv.js'
-import type { CommandResult } from '../harness/live-cluster.js'
-import { LAST_RELEASE, readJsonLines } from './fixtures.js'
+import { STORE_FILE } from '../../simulations/command/sweep/run-store.ts'
+import { FORMER_SETTINGS } from '../../src/base/former-settings.ts'
+import { parseCsv } from '../../src/features/kv/cli/rows/csv.ts'
+import type { CommandResult } from '../harness/live-cluster.ts'
+import { LAST_RELEASE, readJsonLines } from './fixtures.ts'
 
 /** One line of `outputs-*.jsonl.gz`. */
 export interface RecordedOutput {

@@ -1,9 +1,9 @@
 /** Replays the released command lines that need no agent. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { ensureBuilt, LiveCluster } from '../harness/live-cluster.js'
-import { LAST_RELEASE, readFixture } from './fixtures.js'
-import { writeInputFiles } from './offline-commands.js'
-import { listMissingFields, listOutputFields, readReleasedFields } from './output-fields.js'
+import { ensureBuilt, LiveCluster } from '../harness/live-cluster.ts'
+import { LAST_RELEASE, readFixture } from './fixtures.ts'
+import { writeInputFiles } from './offline-commands.ts'
+import { listMissingFields, listOutputFields, readReleasedFields } from './output-fields.ts'
 
 /** Commands with `--json` of which no output is recorded. */
 const NOT_REPLAYED = [

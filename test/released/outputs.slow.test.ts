@@ -1,9 +1,9 @@
 /** Replays the released command lines that need agents, on a real cluster. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { ensureBuilt, LiveCluster } from '../harness/live-cluster.js'
-import { until } from '../harness/until.js'
-import { runClusterCommands } from './cluster-commands.js'
-import { listMissingFields, listOutputFields, readReleasedFields } from './output-fields.js'
+import { ensureBuilt, LiveCluster } from '../harness/live-cluster.ts'
+import { until } from '../harness/until.ts'
+import { runClusterCommands } from './cluster-commands.ts'
+import { listMissingFields, listOutputFields, readReleasedFields } from './output-fields.ts'
 
 const cluster = new LiveCluster()
 beforeAll(ensureBuilt)

@@ -1,15 +1,15 @@
 /** Runs this checkout's planner on recorded inputs. */
-import { assertDefined } from '../../src/base/assert.js'
-import { decodeBytes } from '../../src/base/codec.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { decodeBytes } from '../../src/base/codec.ts'
 import {
   listOmittedByRecovery,
   listSurvivors,
-} from '../../src/cluster/changes/recovery/online-recovery.js'
-import { buildRecovery, recoverRing } from '../../src/cluster/changes/recovery/recovery.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { PlannerInputs, computePlan } from '../../src/cluster/plan/plan.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { fromHex, type PlannerCall, type PlannerHistory } from './fixtures.js'
+} from '../../src/cluster/changes/recovery/online-recovery.ts'
+import { buildRecovery, recoverRing } from '../../src/cluster/changes/recovery/recovery.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { PlannerInputs, computePlan } from '../../src/cluster/plan/plan.ts'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { fromHex, type PlannerCall, type PlannerHistory } from './fixtures.ts'
 
 /** Returns the record that follows `parent`, or undefined if the call produces none. */
 export function replayCall(parent: EncodedRecord, call: PlannerCall): EncodedRecord | undefined {

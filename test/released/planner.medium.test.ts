@@ -3,9 +3,9 @@
  * than the last release at that release's level, ring changes would stall in a rolling upgrade.
  */
 import { expect, test } from '@jest/globals'
-import { BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { LAST_RELEASE, readJsonLines, type PlannerHistory } from './fixtures.js'
-import { findDifference } from './planner-replay.js'
+import { BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { LAST_RELEASE, readJsonLines, type PlannerHistory } from './fixtures.ts'
+import { findDifference } from './planner-replay.ts'
 
 const histories = readJsonLines<PlannerHistory>(`planner-${LAST_RELEASE}.jsonl.gz`)
 

@@ -1,7 +1,7 @@
 /** Prints samples of every binary format of this checkout. See README.md. */
 import * as fc from 'fast-check'
-import { formats, type Format } from '../decoders/formats.js'
-import { toHex, toPlainJson, type MessageSample } from './fixtures.js'
+import { formats, type Format } from '../decoders/formats.ts'
+import { toHex, toPlainJson, type MessageSample } from './fixtures.ts'
 
 const DRAWS_PER_FORMAT = 3000
 const MAX_SAMPLE_BYTES = 1500

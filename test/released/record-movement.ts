@@ -5,11 +5,11 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { assertDefined } from '../../src/base/assert.js'
-import { LiveCluster } from '../harness/live-cluster.js'
-import { reserveReleasedPorts } from '../harness/ports.js'
-import { until } from '../harness/until.js'
-import { INTERRUPTED_MOVEMENTS } from './fixtures.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { LiveCluster } from '../harness/live-cluster.ts'
+import { reserveReleasedPorts } from '../harness/ports.ts'
+import { until } from '../harness/until.ts'
+import { INTERRUPTED_MOVEMENTS } from './fixtures.ts'
 
 const [commit = '', program = ''] = process.argv.slice(2)
 const { command, stage } = assertDefined(

@@ -1,9 +1,9 @@
 /** Prints `outputs-KIND-COMMIT.jsonl`. The arguments are `offline` or `cluster`, and the commit. */
-import { LiveCluster } from '../harness/live-cluster.js'
-import { buildCommit } from '../harness/release-builds.js'
-import { runClusterCommands } from './cluster-commands.js'
-import { OFFLINE_COMMANDS, writeInputFiles } from './offline-commands.js'
-import { listOutputFields, type RecordedOutput } from './output-fields.js'
+import { LiveCluster } from '../harness/live-cluster.ts'
+import { buildCommit } from '../harness/release-builds.ts'
+import { runClusterCommands } from './cluster-commands.ts'
+import { OFFLINE_COMMANDS, writeInputFiles } from './offline-commands.ts'
+import { listOutputFields, type RecordedOutput } from './output-fields.ts'
 
 /** Some fields of real agents depend on timing. Only those that every session shows are recorded. */
 const CLUSTER_SESSIONS = 3

@@ -1,8 +1,8 @@
 /** Prints random histories of this checkout's planner at its highest feature level. See README.md. */
-import { assertDefined } from '../../src/base/assert.js'
-import { encodeToBytes } from '../../src/base/codec.js'
-import { Random } from '../../src/base/random.js'
-import { createVoterRollback } from '../../src/cluster/changes/requests/cancel-requests.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { encodeToBytes } from '../../src/base/codec.ts'
+import { Random } from '../../src/base/random.ts'
+import { createVoterRollback } from '../../src/cluster/changes/requests/cancel-requests.ts'
 import {
   NO_AUTHOR,
   getRemovedHosts,
@@ -10,18 +10,18 @@ import {
   type ChangeRequest,
   type JoiningNode,
   type RingChange,
-} from '../../src/cluster/change-request.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { createVoterPostponement } from '../../src/cluster/plan/join-retry.js'
-import { LOCK_VOTERS_STAMP } from '../../src/cluster/plan/lock-voters.js'
-import { PlannerInputs, computePlan, withDownMembers } from '../../src/cluster/plan/plan.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import type { RingRecord } from '../../src/cluster/record/record.js'
-import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.js'
-import { createAllAcks, hostIdFor, createJoiningNode } from '../cluster/fixture.js'
-import { toHex, type PlannerCall, type PlannerHistory, type PlannerStep } from './fixtures.js'
-import { replayCall } from './planner-replay.js'
+} from '../../src/cluster/change-request.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { createVoterPostponement } from '../../src/cluster/plan/join-retry.ts'
+import { LOCK_VOTERS_STAMP } from '../../src/cluster/plan/lock-voters.ts'
+import { PlannerInputs, computePlan, withDownMembers } from '../../src/cluster/plan/plan.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import type { RingRecord } from '../../src/cluster/record/record.ts'
+import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.ts'
+import { createAllAcks, hostIdFor, createJoiningNode } from '../cluster/fixture.ts'
+import { toHex, type PlannerCall, type PlannerHistory, type PlannerStep } from './fixtures.ts'
+import { replayCall } from './planner-replay.ts'
 
 const HISTORIES = 64
 const STEPS_PER_HISTORY = 70

@@ -1,10 +1,10 @@
 /** Records `snapshot-COMMIT.gz`: the released build opens its own `data-COMMIT.tgz`, and saves it. */
 import { execFileSync } from 'node:child_process'
 import { resolve } from 'node:path'
-import { LiveCluster } from '../harness/live-cluster.js'
-import { reserveReleasedPorts } from '../harness/ports.js'
-import { buildCommit } from '../harness/release-builds.js'
-import { until } from '../harness/until.js'
+import { LiveCluster } from '../harness/live-cluster.ts'
+import { reserveReleasedPorts } from '../harness/ports.ts'
+import { buildCommit } from '../harness/release-builds.ts'
+import { until } from '../harness/until.ts'
 
 const [commit = ''] = process.argv.slice(2)
 const cluster = new LiveCluster()

@@ -1,12 +1,12 @@
 /** `murmur replay` lists a released build's recording, although it cannot re-execute it. */
 import { describe, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
-import { listInputs } from '../../simulations/replay/input-list.js'
-import { RecordedSegment } from '../../src/features/recording/agent/recording.js'
-import { parseNodeCommand } from '../../src/features/recording/agent/node-command.js'
-import { getVersion } from '../../src/agent/system/release.js'
-import { runCli } from '../../src/cli/run.js'
-import { FakeContext } from '../cli/fake-context.js'
+import { listInputs } from '../../simulations/replay/input-list.ts'
+import { RecordedSegment } from '../../src/features/recording/agent/recording.ts'
+import { parseNodeCommand } from '../../src/features/recording/agent/node-command.ts'
+import { getVersion } from '../../src/agent/system/release.ts'
+import { runCli } from '../../src/cli/run.ts'
+import { FakeContext } from '../cli/fake-context.ts'
 
 /** What each build itself reports when it replays its file. */
 const LEVEL_4_RECORDING = {

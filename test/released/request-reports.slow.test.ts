@@ -1,10 +1,10 @@
 /** Asks for all agents' requests in a ring of two builds: n1 runs this one, and n2 the last release. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { callAgent } from '../../src/cli/client/api.js'
-import { Client } from '../../src/client/client.js'
-import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
-import { buildCommit, LAST_RELEASE } from '../harness/release-builds.js'
-import { until } from '../harness/until.js'
+import { callAgent } from '../../src/cli/client/api.ts'
+import { Client } from '../../src/client/client.ts'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.ts'
+import { buildCommit, LAST_RELEASE } from '../harness/release-builds.ts'
+import { until } from '../harness/until.ts'
 
 const cluster = new LiveCluster()
 const builds = { old: '', new: cluster.program }

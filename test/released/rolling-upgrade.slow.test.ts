@@ -5,9 +5,9 @@
 import { expect, test } from '@jest/globals'
 import { spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { bundleTestProgram } from '../harness/bundled.js'
-import { LAST_RELEASE } from '../harness/release-builds.js'
-import { waitForExit } from '../harness/live-cluster.js'
+import { bundleTestProgram } from '../harness/bundled.ts'
+import { LAST_RELEASE } from '../harness/release-builds.ts'
+import { waitForExit } from '../harness/live-cluster.ts'
 
 test(`a rolling upgrade from ${LAST_RELEASE} under load loses no row and rejects no request`, async () => {
   const script = fileURLToPath(await bundleTestProgram('test/end-to-end/rolling-upgrade.ts'))

@@ -1,10 +1,10 @@
 /** Restores the snapshot that each released build saved of its own `data-*.tgz`. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { resolve } from 'node:path'
-import { Client } from '../../src/client/client.js'
-import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
-import { until } from '../harness/until.js'
-import { RELEASES } from './fixtures.js'
+import { Client } from '../../src/client/client.ts'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.ts'
+import { until } from '../harness/until.ts'
+import { RELEASES } from './fixtures.ts'
 
 /** da68b56 could not save a snapshot. */
 const BUILDS = RELEASES.filter(({ level }) => level >= 2).map(({ build }) => build)

@@ -3,10 +3,10 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
-import { Client } from '../../src/client/client.js'
-import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.js'
-import { buildCommit, LAST_RELEASE } from '../harness/release-builds.js'
-import { until } from '../harness/until.js'
+import { Client } from '../../src/client/client.ts'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.ts'
+import { buildCommit, LAST_RELEASE } from '../harness/release-builds.ts'
+import { until } from '../harness/until.ts'
 
 /** Their former values do not fit into a scan's memory. */
 const KEYS = Array.from({ length: 100 }, (_, i) => `key-${i}`)

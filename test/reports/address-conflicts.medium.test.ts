@@ -1,10 +1,10 @@
 /** Tests that running nodes with one address are reported as such, and a reused address is not. */
 import { describe, expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../simulations/engine/host.js'
-import type { World } from '../../simulations/engine/world.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { checkUnstableMembers } from '../../src/reports/suspected.js'
-import { formCluster, getGossipView, nth } from '../gossip/simulated/cluster-helpers.js'
+import type { VirtualHost } from '../../simulations/engine/host.ts'
+import type { World } from '../../simulations/engine/world.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { checkUnstableMembers } from '../../src/reports/suspected.ts'
+import { formCluster, getGossipView, nth } from '../gossip/simulated/cluster-helpers.ts'
 
 const SEEDS = [1, 2, 3]
 /** The wall time at the beginning of the virtual world. */

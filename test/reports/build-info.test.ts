@@ -1,9 +1,9 @@
 /** The gossiped build of an agent. */
 import { expect, test } from '@jest/globals'
-import { BUILD_METADATA_KEY } from '../../src/base/metadata-keys.js'
-import { encodeUtf8 } from '../../src/base/utf8.js'
-import { findBuild, groupByBuild } from '../../src/reports/build-info.js'
-import { encodeBuild } from '../../src/cluster/changes/wire/build-metadata.js'
+import { BUILD_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { encodeUtf8 } from '../../src/base/utf8.ts'
+import { findBuild, groupByBuild } from '../../src/reports/build-info.ts'
+import { encodeBuild } from '../../src/cluster/changes/wire/build-metadata.ts'
 
 const build = { version: '0.2.0', commit: '1a2b3c4d', featureLevel: 5 }
 

@@ -1,7 +1,7 @@
 /** Tests that the doctor's own steps for a flapping node lead to the settings of the detector. */
 import { expect, test } from '@jest/globals'
-import { createFinding, type Finding } from '../../src/reports/finding.js'
-import { hostIdFor } from '../cluster/fixture.js'
+import { createFinding, type Finding } from '../../src/reports/finding.ts'
+import { hostIdFor } from '../cluster/fixture.ts'
 
 function listAdvisedSettings({ steps }: Finding): unknown[] {
   return steps

@@ -3,17 +3,17 @@
  * tolerate malformed or missing metadata.
  */
 import { describe, expect, test } from '@jest/globals'
-import { TOKENS_METADATA_KEY } from '../../src/base/metadata-keys.js'
-import { createEndpointsReport } from '../../src/reports/endpoints.js'
-import { parseKeyspace, type Keyspace } from '../../src/cluster/keyspace.js'
-import { createRingStatus } from '../../src/reports/ring-status.js'
-import { createClusterStatus } from '../../src/reports/status.js'
-import { generateInitialTokens } from '../../src/cluster/initial-tokens.js'
-import { resolveKnownRing } from '../../src/reports/known-ring.js'
-import type { MetadataEntryView, GossipView, MemberView } from '../../src/gossip/view.js'
-import { describeReplication } from '../../src/ring/replication.js'
-import { MAX_RING_TOKENS } from '../../src/ring/sorted-tokens.js'
-import { formCluster, nth, getGossipView } from '../gossip/simulated/cluster-helpers.js'
+import { TOKENS_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { createEndpointsReport } from '../../src/reports/endpoints.ts'
+import { parseKeyspace, type Keyspace } from '../../src/cluster/keyspace.ts'
+import { createRingStatus } from '../../src/reports/ring-status.ts'
+import { createClusterStatus } from '../../src/reports/status.ts'
+import { generateInitialTokens } from '../../src/cluster/initial-tokens.ts'
+import { resolveKnownRing } from '../../src/reports/known-ring.ts'
+import type { MetadataEntryView, GossipView, MemberView } from '../../src/gossip/view.ts'
+import { describeReplication } from '../../src/ring/replication.ts'
+import { MAX_RING_TOKENS } from '../../src/ring/sorted-tokens.ts'
+import { formCluster, nth, getGossipView } from '../gossip/simulated/cluster-helpers.ts'
 
 function hostId(number: number): string {
   return `00000000-0000-4000-8000-00000000000${number}`

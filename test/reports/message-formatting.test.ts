@@ -1,10 +1,10 @@
 /** Tests the human-readable form of ring and lock messages in replays and simulation traces. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import { encodeRingMessage, type RingMessageBody } from '../../src/cluster/changes/wire/message.js'
-import { encodeLockMessage, type LockBody } from '../../src/locks/lock-message.js'
-import { formatWireMessage } from '../../src/reports/message-format.js'
-import { bootstrapRing, hostIdFor } from '../cluster/fixture.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { encodeRingMessage, type RingMessageBody } from '../../src/cluster/changes/wire/message.ts'
+import { encodeLockMessage, type LockBody } from '../../src/locks/lock-message.ts'
+import { formatWireMessage } from '../../src/reports/message-format.ts'
+import { bootstrapRing, hostIdFor } from '../cluster/fixture.ts'
 
 const names = new Map(['n1', 'n2', 'n3'].map((name) => [hostIdFor(name), name]))
 const labels = { tag: String, sequence: String, host: (hostId: string) => names.get(hostId) }

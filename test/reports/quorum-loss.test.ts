@@ -1,9 +1,9 @@
 /** Tests which loss is reported for a ring with three replicas in dc1 and two in dc2. */
 import { expect, test } from '@jest/globals'
-import type { QuorumLoss } from '../../src/cluster/recovery-advice.js'
-import { computeQuorumLoss } from '../../src/reports/quorum-loss.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { applyChanges, bootstrapRing, hostIdFor } from '../cluster/fixture.js'
+import type { QuorumLoss } from '../../src/cluster/recovery-advice.ts'
+import { computeQuorumLoss } from '../../src/reports/quorum-loss.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { applyChanges, bootstrapRing, hostIdFor } from '../cluster/fixture.ts'
 
 const dc2 = ['n4', 'n5'].map((name) => `${name}@dc2/rack1`)
 const dc3 = ['n6', 'n7', 'n8', 'n9'].map((name) => `${name}@dc3/rack1`)

@@ -9,23 +9,23 @@ import {
   REPAIR_METADATA_KEY,
   REPLICA_STATE_METADATA_KEY,
   STORE_STATUS_METADATA_KEY,
-} from '../../src/base/metadata-keys.js'
-import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { createRepairStatus } from '../../src/reports/repair-status.js'
+} from '../../src/base/metadata-keys.ts'
+import { getKeyspaceLabel } from '../../src/cluster/record/record.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { createRepairStatus } from '../../src/reports/repair-status.ts'
 import {
   encodeReplicaState,
   REPLICA_STATES,
   type ReplicaState,
-} from '../../src/reports/replica-state.js'
-import { checkOverdueRepairs } from '../../src/features/doctor/core/doctor.js'
-import { encodeCaughtUpGeneration } from '../../src/cluster/changes/wire/caught-up-metadata.js'
-import { encodeRepairMetadata, type RepairMetadata } from '../../src/reports/repair-metadata.js'
-import type { GossipView, MemberView } from '../../src/gossip/view.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { hostIdFor, createJoiningNode, withKeyspace } from '../cluster/fixture.js'
-import { createGossipView, createMember } from '../cluster/views.js'
-import { encodeStoreStatus } from '../../src/reports/store-metadata.js'
+} from '../../src/reports/replica-state.ts'
+import { checkOverdueRepairs } from '../../src/features/doctor/core/doctor.ts'
+import { encodeCaughtUpGeneration } from '../../src/cluster/changes/wire/caught-up-metadata.ts'
+import { encodeRepairMetadata, type RepairMetadata } from '../../src/reports/repair-metadata.ts'
+import type { GossipView, MemberView } from '../../src/gossip/view.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { hostIdFor, createJoiningNode, withKeyspace } from '../cluster/fixture.ts'
+import { createGossipView, createMember } from '../cluster/views.ts'
+import { encodeStoreStatus } from '../../src/reports/store-metadata.ts'
 
 const names = ['n1', 'n2', 'n3'] as const
 const { record } = withKeyspace(

@@ -10,30 +10,30 @@ import {
   STORE_KIND_METADATA_KEY,
   STORE_STATUS_METADATA_KEY,
   UNHEALTHY_SERVICES_METADATA_KEY,
-} from '../../src/base/metadata-keys.js'
-import { getTokenRing } from '../../src/cluster/plan/layout.js'
-import { getNodeName } from '../../src/cluster/record/record.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import type { PeerView, RingView } from '../../src/reports/ring-view.js'
-import type { RecentObservations } from '../../src/reports/availability.js'
-import { findStopObjections, computeFailureTolerance } from '../../src/reports/stop-safety.js'
-import { assessOutage } from '../../src/reports/outage.js'
-import { encodeRepairMetadata } from '../../src/reports/repair-metadata.js'
-import { encodeStoreStatus } from '../../src/reports/store-metadata.js'
-import { encodeReplicaState, REPLICA_STATES } from '../../src/reports/replica-state.js'
-import type { GossipView, Liveness, MemberView } from '../../src/gossip/view.js'
-import { encodeUtf8 } from '../../src/base/utf8.js'
-import { getAckRequirements } from '../../src/features/kv/core/requests/consistency.js'
-import { getPlacement } from '../../src/ring/placement.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { encodeServices, encodeServiceHealth } from '../../src/reports/service-metadata.js'
+} from '../../src/base/metadata-keys.ts'
+import { getTokenRing } from '../../src/cluster/plan/layout.ts'
+import { getNodeName } from '../../src/cluster/record/record.ts'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import type { PeerView, RingView } from '../../src/reports/ring-view.ts'
+import type { RecentObservations } from '../../src/reports/availability.ts'
+import { findStopObjections, computeFailureTolerance } from '../../src/reports/stop-safety.ts'
+import { assessOutage } from '../../src/reports/outage.ts'
+import { encodeRepairMetadata } from '../../src/reports/repair-metadata.ts'
+import { encodeStoreStatus } from '../../src/reports/store-metadata.ts'
+import { encodeReplicaState, REPLICA_STATES } from '../../src/reports/replica-state.ts'
+import type { GossipView, Liveness, MemberView } from '../../src/gossip/view.ts'
+import { encodeUtf8 } from '../../src/base/utf8.ts'
+import { getAckRequirements } from '../../src/features/kv/core/requests/consistency.ts'
+import { getPlacement } from '../../src/ring/placement.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { encodeServices, encodeServiceHealth } from '../../src/reports/service-metadata.ts'
 import {
   applyChanges,
   bootstrapRing,
   hostIdFor,
   createJoiningNode,
   withKeyspace,
-} from '../cluster/fixture.js'
+} from '../cluster/fixture.ts'
 
 /** How the cluster differs from a healthy one. */
 interface Conditions {

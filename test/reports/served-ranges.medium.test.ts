@@ -3,13 +3,13 @@
  * built-in store uses.
  */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import { hasPlanChangedSince } from '../../src/features/kv/core/requests/epoch-fence.js'
-import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
-import type { RingRecord } from '../../src/cluster/record/record.js'
-import { computeKeyReplicaSets, computeServedRanges } from '../../src/reports/served-ranges.js'
-import { rangeContains } from '../../src/ring/range.js'
-import { parseToken, tokenOf } from '../../src/ring/token.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { hasPlanChangedSince } from '../../src/features/kv/core/requests/epoch-fence.ts'
+import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.ts'
+import type { RingRecord } from '../../src/cluster/record/record.ts'
+import { computeKeyReplicaSets, computeServedRanges } from '../../src/reports/served-ranges.ts'
+import { rangeContains } from '../../src/ring/range.ts'
+import { parseToken, tokenOf } from '../../src/ring/token.ts'
 import {
   applyChanges,
   createAllAcks,
@@ -18,7 +18,7 @@ import {
   hostIdFor,
   createJoiningNode,
   withKeyspace,
-} from '../cluster/fixture.js'
+} from '../cluster/fixture.ts'
 
 /** Returns the records of n4 joining and n1 leaving, stage by stage. */
 function createRecordHistory(): RingRecord[] {

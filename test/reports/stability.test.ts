@@ -1,9 +1,9 @@
 /** Tests for how long refuted suspicions make a member unstable. */
 import { expect, test } from '@jest/globals'
-import type { Millis } from '../../src/base/machine.js'
-import { MAX_EVIDENCE_ENTRIES } from '../../src/gossip/table/evidence.js'
-import type { Evidence } from '../../src/gossip/view.js'
-import { findInstability } from '../../src/reports/stability.js'
+import type { Millis } from '../../src/base/machine.ts'
+import { MAX_EVIDENCE_ENTRIES } from '../../src/gossip/table/evidence.ts'
+import type { Evidence } from '../../src/gossip/view.ts'
+import { findInstability } from '../../src/reports/stability.ts'
 
 const createEntry = (kind: Evidence['kind'], time: Millis): Evidence => ({
   kind,

@@ -1,18 +1,18 @@
 /** Tests that advice about a dead member names a standby agent exactly if that agent can replace it. */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../simulations/engine/host.js'
-import { AdviceFollower } from '../../simulations/swarm/ring/simulated-parts/advice-follower.js'
-import { SERVICES_METADATA_KEY } from '../../src/base/metadata-keys.js'
-import { encodeServices } from '../../src/reports/service-metadata.js'
-import { Node } from '../../src/node/node.js'
-import type { NodeOptions } from '../../src/node/node-components.js'
+import type { VirtualHost } from '../../simulations/engine/host.ts'
+import { AdviceFollower } from '../../simulations/swarm/ring/simulated-parts/advice-follower.ts'
+import { SERVICES_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { encodeServices } from '../../src/reports/service-metadata.ts'
+import { Node } from '../../src/node/node.ts'
+import type { NodeOptions } from '../../src/node/node-components.ts'
 import {
   bootstrapCluster,
   createShopKeyspace,
   getRingRecord,
-} from '../cluster/simulated/ring-helpers.js'
-import { diagnoseHost, runCliAt } from '../features/doctor/advice/findings.js'
-import { nth } from '../gossip/simulated/cluster-helpers.js'
+} from '../cluster/simulated/ring-helpers.ts'
+import { diagnoseHost, runCliAt } from '../features/doctor/advice/findings.ts'
+import { nth } from '../gossip/simulated/cluster-helpers.ts'
 
 function listMemberNames(host: VirtualHost): string[] {
   return getRingRecord(host)

@@ -3,10 +3,10 @@
  * cluster.
  */
 import { expect, test } from '@jest/globals'
-import { ENCRYPTION_METADATA_KEY } from '../../src/base/metadata-keys.js'
-import { getStepCommand } from '../../src/base/advice.js'
-import { addClusterFlags } from '../../src/reports/start-flags.js'
-import type { GossipView, MemberView } from '../../src/gossip/view.js'
+import { ENCRYPTION_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { getStepCommand } from '../../src/base/advice.ts'
+import { addClusterFlags } from '../../src/reports/start-flags.ts'
+import type { GossipView, MemberView } from '../../src/gossip/view.ts'
 
 /** @param modes the encryption mode of each member; the first member gives the advice */
 function formatStartFlags(cluster: string, host: string, ...modes: readonly string[]): string {

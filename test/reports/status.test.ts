@@ -1,21 +1,21 @@
 /** Tests the reports behind `murmur status`. */
 import { expect, test } from '@jest/globals'
-import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { createRingStatus } from '../../src/reports/ring-status.js'
-import { createClusterStatus } from '../../src/reports/status.js'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { createRingStatus } from '../../src/reports/ring-status.ts'
+import { createClusterStatus } from '../../src/reports/status.ts'
 import {
   networkTopologyStrategy,
   simpleStrategy,
   type Replication,
-} from '../../src/ring/replication.js'
-import { applyChanges, bootstrapRing, hostIdFor } from '../cluster/fixture.js'
+} from '../../src/ring/replication.ts'
+import { applyChanges, bootstrapRing, hostIdFor } from '../cluster/fixture.ts'
 import {
   fourNodeRing,
   createGossipView,
   createRingView,
   createPeerView,
   allMembers,
-} from '../cluster/views.js'
+} from '../cluster/views.ts'
 
 test('the status of a node with an outdated epoch waits for that node, not for its peers', () => {
   const ahead = ['n2', 'n3'].map((name) =>

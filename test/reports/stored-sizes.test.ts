@@ -1,10 +1,10 @@
 /** Tests the sizes of the keyspaces by node and in total, where nodes report only some. */
 import { expect, test } from '@jest/globals'
-import { at } from '../../src/base/assert.js'
-import { LOAD_METADATA_KEY } from '../../src/base/metadata-keys.js'
-import { encodeLoad, hashKeyspace } from '../../src/cluster/changes/wire/load-metadata.js'
-import { listNodeSizes, sumKeyspaceSizes } from '../../src/reports/stored-sizes.js'
-import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
+import { at } from '../../src/base/assert.ts'
+import { LOAD_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { encodeLoad, hashKeyspace } from '../../src/cluster/changes/wire/load-metadata.ts'
+import { listNodeSizes, sumKeyspaceSizes } from '../../src/reports/stored-sizes.ts'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.ts'
 
 const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
 const SHOP = hashKeyspace(at(record.keyspaces, 0))

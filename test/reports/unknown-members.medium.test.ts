@@ -1,21 +1,21 @@
 /** Tests what simulated agents report about peers that they have not heard from since their start. */
 import { expect, test } from '@jest/globals'
-import { diagnose } from '../../src/features/doctor/core/doctor.js'
-import { formatStateLetters } from '../../src/cli/layout/status.js'
-import { ProgressTracker } from '../../src/features/doctor/core/progress-tracker.js'
-import { PEER_SEARCH_MS } from '../../src/gossip/table/awaited-members.js'
-import { describeCluster } from '../../src/reports/cluster-description.js'
-import { adviseOnDownMembers } from '../../src/reports/outage.js'
-import { findStopObjections } from '../../src/reports/stop-safety.js'
-import { getOrCompute } from '../../src/base/cache.js'
-import { AssembledCluster } from '../agent/assembled-cluster.js'
+import { diagnose } from '../../src/features/doctor/core/doctor.ts'
+import { formatStateLetters } from '../../src/cli/layout/status.ts'
+import { ProgressTracker } from '../../src/features/doctor/core/progress-tracker.ts'
+import { PEER_SEARCH_MS } from '../../src/gossip/table/awaited-members.ts'
+import { describeCluster } from '../../src/reports/cluster-description.ts'
+import { adviseOnDownMembers } from '../../src/reports/outage.ts'
+import { findStopObjections } from '../../src/reports/stop-safety.ts'
+import { getOrCompute } from '../../src/base/cache.ts'
+import { AssembledCluster } from '../agent/assembled-cluster.ts'
 import {
   bootstrapCluster,
   healPartition,
   partitionHosts,
   startJoiningHost,
-} from '../cluster/simulated/ring-helpers.js'
-import { findEvents } from '../gossip/simulated/cluster-helpers.js'
+} from '../cluster/simulated/ring-helpers.ts'
+import { findEvents } from '../gossip/simulated/cluster-helpers.ts'
 
 const NAMES = ['n1', 'n2', 'n3']
 const CHANGE = { kind: 'configure', name: 'app.color', value: 'blue' } as const

@@ -1,18 +1,18 @@
 /** Tests that the report on votes lists only what voters have said about the chosen record. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import { VOTES_METADATA_KEY } from '../../src/base/metadata-keys.js'
-import { createAutoRebalanceRequest } from '../../src/cluster/changes/rules/auto-rebalance.js'
-import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { computePlan, EMPTY_PLANNER_INPUTS } from '../../src/cluster/plan/plan.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { VOTES_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { createAutoRebalanceRequest } from '../../src/cluster/changes/rules/auto-rebalance.ts'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
+import { computePlan, EMPTY_PLANNER_INPUTS } from '../../src/cluster/plan/plan.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
 import {
   addVote,
   collectVotes,
   encodeVotes,
   shouldGossipVotes,
-} from '../../src/reports/vote-metadata.js'
+} from '../../src/reports/vote-metadata.ts'
 import {
   applyChanges,
   bootstrapRing,
@@ -20,7 +20,7 @@ import {
   finishMoves,
   hostIdFor,
   withKeyspace,
-} from '../cluster/fixture.js'
+} from '../cluster/fixture.ts'
 
 const history = [bootstrapRing('n1', 'n2', 'n3')]
 for (let epoch = 2; epoch <= 6; epoch++) {

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { agentOptions, bundleOptions, gossipEntryOptions } from '../../scripts/bundle.mjs'
 import { readCommit } from '../../scripts/commit.mjs'
 import { manifest } from '../../scripts/node-version.mjs'
-import { TEST_TIMEOUT_MS } from '../harness/until.js'
+import { TEST_TIMEOUT_MS } from '../harness/until.ts'
 
 const program = `
 declare const MURMUR_VERSION: string

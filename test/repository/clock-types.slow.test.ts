@@ -6,7 +6,7 @@ import { expect, test } from '@jest/globals'
 import { readdirSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import ts from 'typescript'
-import { assertDefined } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.ts'
 
 const REPORT_FOLDERS = [
   'src/reports',

@@ -4,9 +4,9 @@
  */
 import { expect, test } from '@jest/globals'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { FEATURES } from '../../src/features/list.js'
-import { readSources } from '../harness/sources.js'
-import { collectImports } from './import-layers.js'
+import { FEATURES } from '../../src/features/list.ts'
+import { readSources } from '../harness/sources.ts'
+import { collectImports } from './import-layers.ts'
 
 const page = readFileSync('CONTRIBUTING.md', 'utf8')
 const imports = collectImports('.').filter(

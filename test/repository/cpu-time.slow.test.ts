@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { execFileSync } from 'node:child_process'
 import { OrphanSampler, startCpuTimer } from '../../scripts/jest/cpu-time.mjs'
-import { until } from '../harness/until.js'
+import { until } from '../harness/until.ts'
 
 const WORK_SECONDS = 0.5
 const WORK = `while (process.cpuUsage().user + process.cpuUsage().system < ${WORK_SECONDS * 1e6});`

@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { readSources } from '../harness/sources.js'
+import { readSources } from '../harness/sources.ts'
 
 /** Returns the cells of the table under the heading "Guarantees", without its header. */
 function readTable(path: string): string[][] {

@@ -6,78 +6,78 @@ import { expect, test } from '@jest/globals'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { findLayerViolations, collectImports, findDuplicateTypeNames } from './import-layers.js'
+import { findLayerViolations, collectImports, findDuplicateTypeNames } from './import-layers.ts'
 
 /** Deliberate violations: the file, its import, and the rules that the import breaks. */
 const planted: readonly (readonly [file: string, line: string, rules: readonly string[]])[] = [
-  ['src/base/up.ts', "import '../gossip/leaf.js'", ['layer src/base']],
-  ['src/gossip/aside.ts', "import '../ring/leaf.js'", ['layer src/gossip']],
-  ['src/ring/aside.ts', "import '../gossip/leaf.js'", ['layer src/ring']],
-  ['src/cluster/up.ts', "import '../agent/leaf.js'", ['layer src/cluster']],
-  ['src/cluster/locks.ts', "import '../locks/leaf.js'", ['layer src/cluster']],
-  ['src/cluster/reports.ts', "import '../reports/leaf.js'", ['layer src/cluster']],
-  ['src/locks/consensus.ts', "import '../cluster/changes/rules/leaf.js'", ['layer src/locks']],
-  ['src/cluster/feature.ts', "import '../features/kv/core/leaf.js'", ['layer src/cluster']],
-  ['src/agent/feature.ts', "await import('../features/kv/core/leaf.js')", ['layer src/agent']],
-  ['src/cli/feature.ts', "import '../features/kv/cli/leaf.js'", ['layer src/cli']],
-  ['src/features/kv/core/up.ts', "import '../../../agent/leaf.js'", ['layer src/features/kv/core']],
+  ['src/base/up.ts', "import '../gossip/leaf.ts'", ['layer src/base']],
+  ['src/gossip/aside.ts', "import '../ring/leaf.ts'", ['layer src/gossip']],
+  ['src/ring/aside.ts', "import '../gossip/leaf.ts'", ['layer src/ring']],
+  ['src/cluster/up.ts', "import '../agent/leaf.ts'", ['layer src/cluster']],
+  ['src/cluster/locks.ts', "import '../locks/leaf.ts'", ['layer src/cluster']],
+  ['src/cluster/reports.ts', "import '../reports/leaf.ts'", ['layer src/cluster']],
+  ['src/locks/consensus.ts', "import '../cluster/changes/rules/leaf.ts'", ['layer src/locks']],
+  ['src/cluster/feature.ts', "import '../features/kv/core/leaf.ts'", ['layer src/cluster']],
+  ['src/agent/feature.ts', "await import('../features/kv/core/leaf.ts')", ['layer src/agent']],
+  ['src/cli/feature.ts', "import '../features/kv/cli/leaf.ts'", ['layer src/cli']],
+  ['src/features/kv/core/up.ts', "import '../../../agent/leaf.ts'", ['layer src/features/kv/core']],
   [
     'src/features/kv/core/consensus.ts',
-    "import '../../../cluster/leaf.js'",
+    "import '../../../cluster/leaf.ts'",
     ['layer src/features/kv/core'],
   ],
   ['src/features/kv/core/timer.ts', "import 'node:timers'", ['the core imports no Node built-in']],
   [
     'src/features/kv/agent/cli.ts',
-    "import '../cli/leaf.js'",
+    "import '../cli/leaf.ts'",
     ['feature code for the agent imports no CLI code'],
   ],
-  ['src/client/up.ts', "import '../agent/leaf.js'", ['layer src/client']],
-  ['src/agent/aside.ts', "import '../../simulations/leaf.js'", ['layer src/agent']],
-  ['src/agent/up.ts', "import type { X } from '../cli/leaf.js'", ['layer src/agent']],
-  ['src/gossip/wire/up.ts', "import '../detector/leaf.js'", ['sublayer src/gossip/wire']],
+  ['src/client/up.ts', "import '../agent/leaf.ts'", ['layer src/client']],
+  ['src/agent/aside.ts', "import '../../simulations/leaf.ts'", ['layer src/agent']],
+  ['src/agent/up.ts', "import type { X } from '../cli/leaf.ts'", ['layer src/agent']],
+  ['src/gossip/wire/up.ts', "import '../detector/leaf.ts'", ['sublayer src/gossip/wire']],
   [
     'src/cluster/changes/paxos/up.ts',
-    "import '../rules/leaf.js'",
+    "import '../rules/leaf.ts'",
     ['sublayer src/cluster/changes/paxos'],
   ],
-  ['simulations/aside.ts', "import '../src/agent/leaf.js'", ['layer simulations']],
-  ['simulations/engine/up.ts', "import '../scenarios/leaf.js'", ['sublayer simulations/engine']],
-  ['simulations/up.ts', "import './command/leaf.js'", ['layer simulations']],
-  ['simulations/command/up.ts', "import '../../src/cli/leaf.js'", ['layer simulations/command']],
-  ['src/cli/out.ts', "import '../../test/leaf.js'", ['layer src/cli']],
-  ['src/base/one.ts', "import type { X } from './two.js'", ['import cycle']],
-  ['src/base/two.ts', "import type { X } from './one.js'", []], // the same cycle, reported once
+  ['simulations/aside.ts', "import '../src/agent/leaf.ts'", ['layer simulations']],
+  ['simulations/engine/up.ts', "import '../scenarios/leaf.ts'", ['sublayer simulations/engine']],
+  ['simulations/up.ts', "import './command/leaf.ts'", ['layer simulations']],
+  ['simulations/command/up.ts', "import '../../src/cli/leaf.ts'", ['layer simulations/command']],
+  ['src/cli/out.ts', "import '../../test/leaf.ts'", ['layer src/cli']],
+  ['src/base/one.ts', "import type { X } from './two.ts'", ['import cycle']],
+  ['src/base/two.ts', "import type { X } from './one.ts'", []], // the same cycle, reported once
   ['src/cluster/socket.ts', "import 'node:dgram'", ['the core imports no Node built-in']],
   ['src/gossip/package.ts', "import 'yaml'", ['the core imports no package but @noble/hashes']],
   ['src/agent/package.ts', "import 'jest'", ['the library imports no development package']],
   [
     'examples/deep.ts',
-    "import '../src/base/leaf.js'",
+    "import '../src/base/leaf.ts'",
     ['examples import only public entry points'],
   ],
-  ['src/base/unresolved.ts', "import './x.js'", ['every import resolves']],
+  ['src/base/unresolved.ts', "import './x.ts'", ['every import resolves']],
   [
     'src/cli/entry.ts',
-    "import '../index.js'",
+    "import '../index.ts'",
     ['layer src/cli', 'internal code imports no public entry point'],
   ],
 ]
 
 /** Valid imports, which expose a rule that rejects too much. */
 const validImports: readonly (readonly [file: string, line: string])[] = [
-  ['src/cluster/down.ts', "import '../gossip/leaf.js'\nimport '../ring/leaf.js'"],
-  ['src/gossip/detector/down.ts', "import './leaf.js'\nimport '../leaf.js'"],
-  ['src/agent/down.ts', "import '../base/leaf.js'\nimport 'node:dgram'\nimport 'yaml'"],
+  ['src/cluster/down.ts', "import '../gossip/leaf.ts'\nimport '../ring/leaf.ts'"],
+  ['src/gossip/detector/down.ts', "import './leaf.ts'\nimport '../leaf.ts'"],
+  ['src/agent/down.ts', "import '../base/leaf.ts'\nimport 'node:dgram'\nimport 'yaml'"],
   [
     'src/cli/down.ts',
-    "import '../agent/leaf.js'\nimport '../../simulations/leaf.js'\nimport 'jest'",
+    "import '../agent/leaf.ts'\nimport '../../simulations/leaf.ts'\nimport 'jest'",
   ],
-  ['src/features/kv/core/down.ts', "import '../../../cluster/record/leaf.js'"],
-  ['src/features/kv/cli/down.ts', "import '../../../cli/leaf.js'\nimport '../core/leaf.js'"],
-  ['simulations/command/inside.ts', "import '../leaf.js'\nimport '../../src/cli/layout/leaf.js'"],
-  ['simulations/inside.ts', "import '../src/features/kv/core/leaf.js'"],
-  ['examples/valid.ts', "import '../src/index.js'"],
+  ['src/features/kv/core/down.ts', "import '../../../cluster/record/leaf.ts'"],
+  ['src/features/kv/cli/down.ts', "import '../../../cli/leaf.ts'\nimport '../core/leaf.ts'"],
+  ['simulations/command/inside.ts', "import '../leaf.ts'\nimport '../../src/cli/layout/leaf.ts'"],
+  ['simulations/inside.ts', "import '../src/features/kv/core/leaf.ts'"],
+  ['examples/valid.ts', "import '../src/index.ts'"],
 ]
 
 /** Files without imports, as targets for the imports above. */

@@ -284,12 +284,9 @@ function listSourceFiles(root: string): string[] {
     .sort()
 }
 
-/** Maps an imported `.js` path to its source file. */
+/** Returns an imported path if it names a file. */
 function resolveSourceFile(root: string, path: string): string | undefined {
-  const sources = ['ts', 'tsx', 'd.ts'].map((end) => path.replace(/js$/, end))
-  return [path, ...sources].find(
-    (each) => existsSync(join(root, each)) && statSync(join(root, each)).isFile(),
-  )
+  return statSync(join(root, path), { throwIfNoEntry: false })?.isFile() ? path : undefined
 }
 
 /** Formats each violation as `rule: file -> import`. */

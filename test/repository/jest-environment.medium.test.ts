@@ -3,7 +3,7 @@ import { expect, jest, test } from '@jest/globals'
 import { syncBuiltinESMExports } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
 import ts from 'typescript'
-import { readSources } from '../harness/sources.js'
+import { readSources } from '../harness/sources.ts'
 
 test('useRealTimers also restores the timers that modules import by name', () => {
   const realSleep = sleep

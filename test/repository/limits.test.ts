@@ -2,101 +2,101 @@
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { maxHeaderSize } from 'node:http'
-import { READ_AHEAD_BYTES, READ_AHEAD_ROWS } from '../../src/features/kv/agent/batch-reads.js'
-import { MAX_UNSENT_BATCH_BYTES } from '../../src/features/kv/agent/kv-handlers.js'
+import { READ_AHEAD_BYTES, READ_AHEAD_ROWS } from '../../src/features/kv/agent/batch-reads.ts'
+import { MAX_UNSENT_BATCH_BYTES } from '../../src/features/kv/agent/kv-handlers.ts'
 import {
   MAX_BODY_BYTES,
   MAX_INCOMPLETE_BYTES,
   MAX_UPLOAD_BYTES,
-} from '../../src/agent/api/upload-memory.js'
-import { MAX_API_BATCH_ROWS } from '../../src/client/request-schemas.js'
+} from '../../src/agent/api/upload-memory.ts'
+import { MAX_API_BATCH_ROWS } from '../../src/client/request-schemas.ts'
 import {
   MAX_LOCK_STREAMS,
   MAX_LOCKS_PER_SESSION,
   MAX_SESSIONS,
-} from '../../src/features/locks/agent/lock-routes.js'
+} from '../../src/features/locks/agent/lock-routes.ts'
 import {
   MAX_LOCK_WATCHERS,
   MAX_WATCHED_LOCKS,
-} from '../../src/features/locks/agent/lock-reports.js'
-import { MAX_API_CONNECTIONS, API_IDLE_TIMEOUT_MS } from '../../src/agent/api/connection-gate.js'
-import { MAX_IN_FLIGHT_BYTES_PER_REPLICA } from '../../src/features/kv/core/requests/key-value.js'
+} from '../../src/features/locks/agent/lock-reports.ts'
+import { MAX_API_CONNECTIONS, API_IDLE_TIMEOUT_MS } from '../../src/agent/api/connection-gate.ts'
+import { MAX_IN_FLIGHT_BYTES_PER_REPLICA } from '../../src/features/kv/core/requests/key-value.ts'
 import {
   MAX_IN_FLIGHT_REQUEST_BYTES,
   HANDSHAKE_TIMEOUT_MS,
-} from '../../src/features/common/agent/rpc/rpc-server.js'
-import { SEND_STALL_TIMEOUT_MS } from '../../src/features/common/agent/rpc/rpc-socket.js'
-import { MAX_INBOUND_RPC_CONNECTIONS } from '../../src/features/common/agent/rpc/tcp-rpc.js'
-import { CALLBACK_TIMEOUT_MS } from '../../src/features/locks/agent/lead.js'
+} from '../../src/features/common/agent/rpc/rpc-server.ts'
+import { SEND_STALL_TIMEOUT_MS } from '../../src/features/common/agent/rpc/rpc-socket.ts'
+import { MAX_INBOUND_RPC_CONNECTIONS } from '../../src/features/common/agent/rpc/tcp-rpc.ts'
+import { CALLBACK_TIMEOUT_MS } from '../../src/features/locks/agent/lead.ts'
 import {
   SHORT_ANSWER_TIMEOUT_MS,
   START_TIMEOUT_MS,
-} from '../../src/features/sharding/agent/local-shard.js'
-import { MAX_SHARE_PAYLOAD_BYTES } from '../../src/features/sharding/agent/share-messages.js'
+} from '../../src/features/sharding/agent/local-shard.ts'
+import { MAX_SHARE_PAYLOAD_BYTES } from '../../src/features/sharding/agent/share-messages.ts'
 import {
   MAX_CHANNELS,
   MAX_CHANNEL_MESSAGE_BYTES,
-} from '../../src/features/channels/agent/channel-codec.js'
-import { MAX_QUEUED_BYTES } from '../../src/features/channels/agent/outbox.js'
-import { MAX_IN_FLIGHT_BYTES } from '../../src/features/channels/agent/channels.js'
-import { MAX_RPC_PAYLOAD_BYTES } from '../../src/base/rpc.js'
-import { coreAgentSettings } from '../../src/agent/configuration/settings.js'
-import { MAX_STORE_SUBSCRIBERS } from '../../src/features/kv/agent/external-store-handlers.js'
-import { IDLE_TIMEOUTS_PER_HANDSHAKE } from '../../src/agent/net/connection.js'
-import { MAX_FRAME_BYTES } from '../../src/agent/net/frames.js'
-import { MAX_SNAPSHOT_BYTES } from '../../src/features/recording/agent/segment.js'
-import { MAX_STATE_BATCH_BYTES } from '../../src/agent/disk/state-store.js'
-import { MAX_CONNECTIONS, MAX_PARTIAL_FRAME_BYTES } from '../../src/agent/net/streams.js'
-import { MAX_PENDING_STORE_BYTES } from '../../src/features/kv/core/row-services.js'
-import { MAX_GROUP_COMMIT_BYTES } from '../../src/features/kv/core/store/commit-queue.js'
-import { MAX_CONFIGURATION_BYTES } from '../../src/agent/configuration/configuration-file.js'
-import { MAX_NESTING_DEPTH } from '../../src/base/json.js'
-import { MAX_TOPOLOGY_BYTES } from '../../src/features/planner/cli/topology-source.js'
-import { MAX_RUN_DAYS } from '../../simulations/command/common-schema.js'
-import { MAX_EDGE_FILE_BYTES } from '../../simulations/command/data-files/edge-list.js'
+} from '../../src/features/channels/agent/channel-codec.ts'
+import { MAX_QUEUED_BYTES } from '../../src/features/channels/agent/outbox.ts'
+import { MAX_IN_FLIGHT_BYTES } from '../../src/features/channels/agent/channels.ts'
+import { MAX_RPC_PAYLOAD_BYTES } from '../../src/base/rpc.ts'
+import { coreAgentSettings } from '../../src/agent/configuration/settings.ts'
+import { MAX_STORE_SUBSCRIBERS } from '../../src/features/kv/agent/external-store-handlers.ts'
+import { IDLE_TIMEOUTS_PER_HANDSHAKE } from '../../src/agent/net/connection.ts'
+import { MAX_FRAME_BYTES } from '../../src/agent/net/frames.ts'
+import { MAX_SNAPSHOT_BYTES } from '../../src/features/recording/agent/segment.ts'
+import { MAX_STATE_BATCH_BYTES } from '../../src/agent/disk/state-store.ts'
+import { MAX_CONNECTIONS, MAX_PARTIAL_FRAME_BYTES } from '../../src/agent/net/streams.ts'
+import { MAX_PENDING_STORE_BYTES } from '../../src/features/kv/core/row-services.ts'
+import { MAX_GROUP_COMMIT_BYTES } from '../../src/features/kv/core/store/commit-queue.ts'
+import { MAX_CONFIGURATION_BYTES } from '../../src/agent/configuration/configuration-file.ts'
+import { MAX_NESTING_DEPTH } from '../../src/base/json.ts'
+import { MAX_TOPOLOGY_BYTES } from '../../src/features/planner/cli/topology-source.ts'
+import { MAX_RUN_DAYS } from '../../simulations/command/common-schema.ts'
+import { MAX_EDGE_FILE_BYTES } from '../../simulations/command/data-files/edge-list.ts'
 import {
   MAX_LATENCY_MS,
   MAX_MATRIX_FILE_BYTES,
-} from '../../simulations/command/data-files/latency-matrix.js'
-import { MAX_PICKS } from '../../simulations/command/scenario-schema.js'
-import { MAX_EXPANDED_SIZE } from '../../simulations/command/yaml-aliases.js'
-import { MAX_UNSKIPPED_MS } from '../../simulations/engine/scenario.js'
-import { MAX_SCENARIO_BYTES } from '../../simulations/command/scenario-file.js'
-import { HELD_STREAM_IDLE_TIMEOUT_MS, STREAM_IDLE_TIMEOUT_MS } from '../../src/base/machine.js'
+} from '../../simulations/command/data-files/latency-matrix.ts'
+import { MAX_PICKS } from '../../simulations/command/scenario-schema.ts'
+import { MAX_EXPANDED_SIZE } from '../../simulations/command/yaml-aliases.ts'
+import { MAX_UNSKIPPED_MS } from '../../simulations/engine/scenario.ts'
+import { MAX_SCENARIO_BYTES } from '../../simulations/command/scenario-file.ts'
+import { HELD_STREAM_IDLE_TIMEOUT_MS, STREAM_IDLE_TIMEOUT_MS } from '../../src/base/machine.ts'
 import {
   MAX_IN_FLIGHT_ROW_BYTES,
   MAX_ROW_KEY_BYTES,
   MAX_ROW_VALUE_BYTES,
-} from '../../src/features/kv/core/row.js'
-import { MAX_HOSTS_PER_REQUEST, MAX_REQUESTS_PER_NODE } from '../../src/cluster/change-request.js'
+} from '../../src/features/kv/core/row.ts'
+import { MAX_HOSTS_PER_REQUEST, MAX_REQUESTS_PER_NODE } from '../../src/cluster/change-request.ts'
 import {
   MAX_BATCH_NODES,
   MAX_PLANNED_TOKENS,
-} from '../../src/cluster/changes/proposals/gathering.js'
-import { MAX_KEYSPACES } from '../../src/cluster/plan/keyspaces.js'
-import { MAX_BANNED_NODES } from '../../src/cluster/plan/move-effects.js'
-import { MAX_RECORD_LIST_LENGTH } from '../../src/cluster/record/record.js'
+} from '../../src/cluster/changes/proposals/gathering.ts'
+import { MAX_KEYSPACES } from '../../src/cluster/plan/keyspaces.ts'
+import { MAX_BANNED_NODES } from '../../src/cluster/plan/move-effects.ts'
+import { MAX_RECORD_LIST_LENGTH } from '../../src/cluster/record/record.ts'
 import {
   MAX_SHARED_GROUPS,
   MAX_SHARDS,
-} from '../../src/features/sharding/agent/shard-assignment.js'
-import { MAX_SERVICES } from '../../src/reports/service-metadata.js'
-import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.js'
-import { MAX_HINT_BYTES_PER_REPLICA } from '../../src/features/kv/core/repair/hints.js'
-import { MAX_DELETED_EXCESS_BYTES } from '../../src/gossip/dissemination/node-metadata.js'
-import { MAX_NAME_BYTES } from '../../src/gossip/identity.js'
-import { MAX_BROKEN_LINKS } from '../../src/gossip/probes/broken-links.js'
-import { MAX_METADATA_VALUE_BYTES } from '../../src/gossip/wire/member-update.js'
-import { MAX_PAGE_BYTES, MAX_PAGE_ROWS, MAX_STORE_VALUE_BYTES } from '../../src/store/pages.js'
-import { MAX_CACHED_BYTES } from '../../src/store/round-cache.js'
+} from '../../src/features/sharding/agent/shard-assignment.ts'
+import { MAX_SERVICES } from '../../src/reports/service-metadata.ts'
+import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.ts'
+import { MAX_HINT_BYTES_PER_REPLICA } from '../../src/features/kv/core/repair/hints.ts'
+import { MAX_DELETED_EXCESS_BYTES } from '../../src/gossip/dissemination/node-metadata.ts'
+import { MAX_NAME_BYTES } from '../../src/gossip/identity.ts'
+import { MAX_BROKEN_LINKS } from '../../src/gossip/probes/broken-links.ts'
+import { MAX_METADATA_VALUE_BYTES } from '../../src/gossip/wire/member-update.ts'
+import { MAX_PAGE_BYTES, MAX_PAGE_ROWS, MAX_STORE_VALUE_BYTES } from '../../src/store/pages.ts'
+import { MAX_CACHED_BYTES } from '../../src/store/round-cache.ts'
 import {
   REQUIRED_KEY_BYTES,
   REQUIRED_MESSAGE_BYTES,
   REQUIRED_VALUE_BYTES,
-} from '../../src/store/size-limits.js'
-import { protocolSettings } from '../../src/gossip/protocol-settings.js'
-import { MAX_CONCURRENT_SAMPLES } from '../../src/features/kv/agent/key-sampler.js'
-import { MAX_COUNTED_BYTES, MAX_COUNTED_KEYS } from '../../src/features/kv/core/key-counts.js'
+} from '../../src/store/size-limits.ts'
+import { protocolSettings } from '../../src/gossip/protocol-settings.ts'
+import { MAX_CONCURRENT_SAMPLES } from '../../src/features/kv/agent/key-sampler.ts'
+import { MAX_COUNTED_BYTES, MAX_COUNTED_KEYS } from '../../src/features/kv/core/key-counts.ts'
 
 const formatCount = (count: number): string => count.toLocaleString('en-US')
 const formatSeconds = (millis: number): string => `${millis / 1000} s`

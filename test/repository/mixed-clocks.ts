@@ -1,5 +1,5 @@
 /** Right and wrong uses of the two clocks, which `clock-types.slow.test.ts` must tell apart. */
-import type { MonotonicMillis, WallMillis } from '../../src/base/machine.js'
+import type { MonotonicMillis, WallMillis } from '../../src/base/machine.ts'
 
 /** @public Only the compiler reads this. */
 export function useClocks(wall: WallMillis, monotonic: MonotonicMillis): unknown[] {

@@ -1,8 +1,8 @@
 /** No message leads its reader to a stop that reserves nothing. */
 import { expect, test } from '@jest/globals'
 import ts from 'typescript'
-import { renderFindings } from '../../book/workshop/finding-reference.js'
-import { readSources, type Source } from '../harness/sources.js'
+import { renderFindings } from '../../book/workshop/finding-reference.ts'
+import { readSources, type Source } from '../harness/sources.ts'
 
 const STOP_CHECK = /drain\b[^`.\n]*--check/
 

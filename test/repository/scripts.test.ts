@@ -32,7 +32,7 @@ describe('the Node version check', () => {
 })
 
 test('a build step reruns only if its input hash changed or an output is missing', () => {
-  const folder = copyToTempDir('scripts', 'package.json')
+  const folder = copyToTempDir('scripts', 'package.json', 'src/features/list.ts')
   const script = `
     import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
     import { once } from './scripts/build.mjs'
@@ -82,7 +82,7 @@ describe('the dependency installer', () => {
   )
 
   test('the build script loads without any installed packages', () => {
-    const folder = copyToTempDir('scripts', 'package.json')
+    const folder = copyToTempDir('scripts', 'package.json', 'src/features/list.ts')
     const args = ['--input-type=module', '--eval', "await import('./scripts/build.mjs')"]
     const { stderr } = spawnSync(process.execPath, args, { cwd: folder, encoding: 'utf8' })
     rmSync(folder, { recursive: true })

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { findMdbook } from '../../scripts/mdbook.mjs'
 import { buildManual } from '../../scripts/site.mjs'
-import { assertDefined } from '../../src/base/assert.js'
-import { findBrokenLinks } from '../book/broken-links.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { findBrokenLinks } from '../book/broken-links.ts'
 
 const mdbook = findMdbook(process.env)
 const testWithMdbook = mdbook === null ? test.skip : test

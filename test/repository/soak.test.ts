@@ -1,8 +1,8 @@
 /** Tests the commands of `npm run soak` without running them. */
 import { expect, test } from '@jest/globals'
 import { listParts, type Part } from '../../scripts/soak-parts.mjs'
-import { MIN_RUNS_FOR_COVERAGE } from '../../simulations/command/swarm/swarm.js'
-import { readSources } from '../harness/sources.js'
+import { MIN_RUNS_FOR_COVERAGE } from '../../simulations/command/swarm/swarm.ts'
+import { readSources } from '../harness/sources.ts'
 
 const OPTIONS = { runs: 20_000, seed: 5_000_000, rounds: 3 }
 /** These follow a fixed procedure, or replay recorded seeds. */

@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { selectPlatformTests } from '../../scripts/jest/platform-tests.mjs'
 import { SELECTIONS } from '../../scripts/jest/tiers.mjs'
-import { readSources } from '../harness/sources.js'
+import { readSources } from '../harness/sources.ts'
 
 const MAX_FILES_OUTSIDE_CI = 8
 

@@ -1,7 +1,7 @@
 /** Compares the feature levels that docs/upgrade.md names with those of the code. */
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
-import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
 
 const page = readFileSync('docs/upgrade.md', 'utf8')
 

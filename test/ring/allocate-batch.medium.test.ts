@@ -1,12 +1,12 @@
 /** Tests the token allocation for many nodes that join together. */
 import { expect, test } from '@jest/globals'
-import { BatchAllocation } from '../../src/ring/allocate-batch.js'
-import { allocateTokens, allocateTokensForAll } from '../../src/ring/allocate.js'
-import { getRackOwnership } from '../../src/ring/ownership.js'
-import { Placement } from '../../src/ring/placement.js'
-import { LATEST_ALLOCATION_RULES } from '../../src/ring/rack-mixing.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { Ring } from '../../src/ring/ring.js'
+import { BatchAllocation } from '../../src/ring/allocate-batch.ts'
+import { allocateTokens, allocateTokensForAll } from '../../src/ring/allocate.ts'
+import { getRackOwnership } from '../../src/ring/ownership.ts'
+import { Placement } from '../../src/ring/placement.ts'
+import { LATEST_ALLOCATION_RULES } from '../../src/ring/rack-mixing.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { Ring } from '../../src/ring/ring.ts'
 
 const REPLICATION = networkTopologyStrategy({ dc1: 3, dc2: 3 })
 const FOUNDERS = 48

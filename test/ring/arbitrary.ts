@@ -1,12 +1,12 @@
 /** fast-check generators for tokens, token assignments and replication strategies. */
 import * as fc from 'fast-check'
-import type { TokenAssignment } from '../../src/ring/member.js'
+import type { TokenAssignment } from '../../src/ring/member.ts'
 import {
   networkTopologyStrategy,
   simpleStrategy,
   type Replication,
-} from '../../src/ring/replication.js'
-import { parseToken, type Token } from '../../src/ring/token.js'
+} from '../../src/ring/replication.ts'
+import { parseToken, type Token } from '../../src/ring/token.ts'
 
 export function token(text: string | number | bigint): Token {
   const parsed = parseToken(String(text))

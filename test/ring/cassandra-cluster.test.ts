@@ -2,13 +2,13 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from '@jest/globals'
 import * as v from 'valibot'
-import { assertDefined } from '../../src/base/assert.js'
-import { getOwnership } from '../../src/ring/ownership.js'
-import { Placement } from '../../src/ring/placement.js'
-import { parseReplication } from '../../src/ring/replication.js'
-import { Ring } from '../../src/ring/ring.js'
-import { formatToken, tokenOf } from '../../src/ring/token.js'
-import { token } from './arbitrary.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { getOwnership } from '../../src/ring/ownership.ts'
+import { Placement } from '../../src/ring/placement.ts'
+import { parseReplication } from '../../src/ring/replication.ts'
+import { Ring } from '../../src/ring/ring.ts'
+import { formatToken, tokenOf } from '../../src/ring/token.ts'
+import { token } from './arbitrary.ts'
 
 const text = v.string()
 const Keyspace = v.object({

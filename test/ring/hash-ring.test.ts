@@ -1,8 +1,8 @@
 /** Tests the ring that members derive from their IDs alone. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { Random } from '../../src/base/random.js'
-import { hashRing } from '../../src/entry/ring.js'
+import { Random } from '../../src/base/random.ts'
+import { hashRing } from '../../src/entry/ring.ts'
 
 const KEYS = Array.from({ length: 2000 }, (_, i) => `user:${i}`)
 

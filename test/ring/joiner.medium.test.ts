@@ -10,14 +10,14 @@ import {
   allocateTokensForAll,
   randomTokens,
   type TokenRequest,
-} from '../../src/ring/allocate.js'
-import { getImbalance } from '../../src/ring/imbalance.js'
-import { getPlacement } from '../../src/ring/placement.js'
-import { planChange } from '../../src/ring/plan.js'
-import type { AllocationRules } from '../../src/ring/rack-mixing.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { Ring } from '../../src/ring/ring.js'
-import { formatToken, type Token } from '../../src/ring/token.js'
+} from '../../src/ring/allocate.ts'
+import { getImbalance } from '../../src/ring/imbalance.ts'
+import { getPlacement } from '../../src/ring/placement.ts'
+import { planChange } from '../../src/ring/plan.ts'
+import type { AllocationRules } from '../../src/ring/rack-mixing.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { Ring } from '../../src/ring/ring.ts'
+import { formatToken, type Token } from '../../src/ring/token.ts'
 
 const RF3 = networkTopologyStrategy({ dc1: 3 })
 

@@ -1,10 +1,10 @@
 import { expect, test } from '@jest/globals'
-import { at } from '../../src/base/assert.js'
-import { Random } from '../../src/base/random.js'
-import { randomTokens } from '../../src/ring/allocate.js'
-import { NextJoinCost } from '../../src/ring/next-join-cost.js'
-import { Ring } from '../../src/ring/ring.js'
-import { createGapEffect, createZone } from '../../src/ring/zone.js'
+import { at } from '../../src/base/assert.ts'
+import { Random } from '../../src/base/random.ts'
+import { randomTokens } from '../../src/ring/allocate.ts'
+import { NextJoinCost } from '../../src/ring/next-join-cost.ts'
+import { Ring } from '../../src/ring/ring.ts'
+import { createGapEffect, createZone } from '../../src/ring/zone.ts'
 
 test.each([
   { size: 6, racks: 4, replicas: 3 },

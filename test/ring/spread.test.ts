@@ -1,11 +1,11 @@
 /** Tests the initial token assignment for a datacenter that has no tokens yet. */
 import { expect, test } from '@jest/globals'
-import { allocateTokensForAll } from '../../src/ring/allocate.js'
-import { getImbalance } from '../../src/ring/imbalance.js'
-import { getRackOwnership } from '../../src/ring/ownership.js'
-import { Placement } from '../../src/ring/placement.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { Ring } from '../../src/ring/ring.js'
+import { allocateTokensForAll } from '../../src/ring/allocate.ts'
+import { getImbalance } from '../../src/ring/imbalance.ts'
+import { getRackOwnership } from '../../src/ring/ownership.ts'
+import { Placement } from '../../src/ring/placement.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { Ring } from '../../src/ring/ring.ts'
 
 const RF3 = networkTopologyStrategy({ dc1: 3 })
 

@@ -3,11 +3,11 @@
  * every range boundary at each step.
  */
 import { expect, test } from '@jest/globals'
-import { at } from '../../src/base/assert.js'
-import { Random } from '../../src/base/random.js'
-import { Ring } from '../../src/ring/ring.js'
-import { TokenSlider } from '../../src/ring/token-slider.js'
-import { type Zone, createZone } from '../../src/ring/zone.js'
+import { at } from '../../src/base/assert.ts'
+import { Random } from '../../src/base/random.ts'
+import { Ring } from '../../src/ring/ring.ts'
+import { TokenSlider } from '../../src/ring/token-slider.ts'
+import { type Zone, createZone } from '../../src/ring/zone.ts'
 
 const MAX_IMBALANCE = 1.02
 /** The fraction of a range that must remain, as in the slider. */

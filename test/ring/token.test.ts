@@ -7,9 +7,9 @@ import { createRequire } from 'node:module'
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
 import * as v from 'valibot'
-import * as tokens from '../../src/ring/token.js'
-import { sample } from '../harness/soak.js'
-import { anyCharacter } from '../harness/any-character.js'
+import * as tokens from '../../src/ring/token.ts'
+import { sample } from '../harness/soak.ts'
+import { anyCharacter } from '../harness/any-character.ts'
 
 const Vectors = v.object({
   published: v.array(v.object({ hex: v.string(), h1: v.string(), source: v.string() })),

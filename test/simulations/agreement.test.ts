@@ -1,10 +1,10 @@
 /** The final agreement check compares tables with the first one, and must miss no error. */
 import { describe, expect, test } from '@jest/globals'
-import { AgreementCheck } from '../../simulations/checkers/agreement.js'
-import { Inspector } from '../../simulations/checkers/inspector.js'
-import { createNodes, createScenario } from '../../simulations/scenarios/built-in/cluster.js'
-import { World } from '../../simulations/engine/world.js'
-import { MemberTable } from '../../src/gossip/table/members.js'
+import { AgreementCheck } from '../../simulations/checkers/agreement.ts'
+import { Inspector } from '../../simulations/checkers/inspector.ts'
+import { createNodes, createScenario } from '../../simulations/scenarios/built-in/cluster.ts'
+import { World } from '../../simulations/engine/world.ts'
+import { MemberTable } from '../../src/gossip/table/members.ts'
 
 type Damage = (table: MemberTable, index: number) => void
 

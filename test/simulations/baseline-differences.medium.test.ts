@@ -3,19 +3,19 @@
  * A difference is applied to murmur alone, so that no other can explain the result.
  */
 import { expect, test } from '@jest/globals'
-import type { BaselineSwitches } from '../../src/gossip/baseline.js'
-import { createGossipSettings } from '../../src/gossip/settings.js'
-import { applyVariant, protocolVariants } from '../../simulations/protocols/configurations.js'
-import type { Fault } from '../../simulations/engine/fault.js'
-import type { MeasureName } from '../../simulations/scenarios/measures/declarations.js'
-import { MeasuredRun, type RunMeasurements } from '../../simulations/scenarios/measures/measured.js'
-import type { Scenario } from '../../simulations/engine/scenario.js'
+import type { BaselineSwitches } from '../../src/gossip/baseline.ts'
+import { createGossipSettings } from '../../src/gossip/settings.ts'
+import { applyVariant, protocolVariants } from '../../simulations/protocols/configurations.ts'
+import type { Fault } from '../../simulations/engine/fault.ts'
+import type { MeasureName } from '../../simulations/scenarios/measures/declarations.ts'
+import { MeasuredRun, type RunMeasurements } from '../../simulations/scenarios/measures/measured.ts'
+import type { Scenario } from '../../simulations/engine/scenario.ts'
 import {
   createNodes,
   createScenario,
   listNodeNames,
-} from '../../simulations/scenarios/built-in/cluster.js'
-import { plainSwim, swimSwitches } from '../../simulations/protocols/variants.js'
+} from '../../simulations/scenarios/built-in/cluster.ts'
+import { plainSwim, swimSwitches } from '../../simulations/protocols/variants.ts'
 
 function withFaults(nodes: number, recoveryPhase: number, ...faults: Fault[]): Scenario {
   const steps = faults.map((fault) => ({ at: 2000, fault }))

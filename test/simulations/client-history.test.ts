@@ -1,11 +1,11 @@
 /** Tests how the ring swarm judges what its clients read, at each consistency level. */
 import { expect, test } from '@jest/globals'
-import { ClientHistory } from '../../simulations/swarm/ring/checkers/history.js'
-import { OperationHistory } from '../../simulations/swarm/ring/checkers/operation-history.js'
-import type { ConsistencyLevel } from '../../src/base/consistency-level.js'
-import { encodeUtf8 } from '../../src/base/utf8.js'
-import { encodeRowEntry } from '../../src/features/kv/core/row.js'
-import { bootstrapRing, hostIdFor } from '../cluster/fixture.js'
+import { ClientHistory } from '../../simulations/swarm/ring/checkers/history.ts'
+import { OperationHistory } from '../../simulations/swarm/ring/checkers/operation-history.ts'
+import type { ConsistencyLevel } from '../../src/base/consistency-level.ts'
+import { encodeUtf8 } from '../../src/base/utf8.ts'
+import { encodeRowEntry } from '../../src/features/kv/core/row.ts'
+import { bootstrapRing, hostIdFor } from '../cluster/fixture.ts'
 
 const NOON = 1_800_000_000_000
 const { record } = bootstrapRing('n1', 'n2', 'n3')

@@ -3,21 +3,21 @@
  * mistakes in a module get clear errors.
  */
 import { describe, expect, test } from '@jest/globals'
-import { Random } from '../../src/base/random.js'
+import { Random } from '../../src/base/random.ts'
 import type {
   SimulatedEffect,
   SimulatedMember,
   SimulatedMachine,
   SimulatedProtocol,
-} from '../../src/base/simulated-protocol.js'
-import { withDefaults } from '../../src/base/settings.js'
-import { churnScenario } from '../../simulations/scenarios/built-in/churn.js'
-import { detectionScenario } from '../../simulations/scenarios/built-in/detection.js'
-import type { NamedScenario } from '../../simulations/scenarios/built-in/named.js'
-import { smallClusterScenario } from '../../simulations/scenarios/built-in/small.js'
-import { ProtocolError } from '../../simulations/protocols/custom/custom-node.js'
-import { CustomProtocolRun } from '../../simulations/scenarios/custom-run.js'
-import { simulate } from '../../simulations/command/library/simulate.js'
+} from '../../src/base/simulated-protocol.ts'
+import { withDefaults } from '../../src/base/settings.ts'
+import { churnScenario } from '../../simulations/scenarios/built-in/churn.ts'
+import { detectionScenario } from '../../simulations/scenarios/built-in/detection.ts'
+import type { NamedScenario } from '../../simulations/scenarios/built-in/named.ts'
+import { smallClusterScenario } from '../../simulations/scenarios/built-in/small.ts'
+import { ProtocolError } from '../../simulations/protocols/custom/custom-node.ts'
+import { CustomProtocolRun } from '../../simulations/scenarios/custom-run.ts'
+import { simulate } from '../../simulations/command/library/simulate.ts'
 import * as heartbeats from '../../examples/protocols/heartbeats.mjs'
 
 function runScenario(

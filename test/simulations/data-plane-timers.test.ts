@@ -1,8 +1,8 @@
 /** Tests the timers that the async code of a simulated data plane sets between its node's steps. */
 import { expect, test } from '@jest/globals'
-import { DataAgent } from '../../simulations/swarm/ring/simulated-parts/data-agent.js'
-import { RingCluster } from '../../simulations/swarm/ring/ring-cluster.js'
-import { setUpRing } from '../../simulations/swarm/ring/ring-setup.js'
+import { DataAgent } from '../../simulations/swarm/ring/simulated-parts/data-agent.ts'
+import { RingCluster } from '../../simulations/swarm/ring/ring-cluster.ts'
+import { setUpRing } from '../../simulations/swarm/ring/ring-setup.ts'
 
 test('a timer fires on time although the code that set it sent nothing', async () => {
   const cluster = new RingCluster(

@@ -1,8 +1,8 @@
 /** Tests the simulator's delay distributions against their theoretical moments and bounds. */
 import { describe, expect, test } from '@jest/globals'
-import { exp } from '../../src/base/math.js'
-import { Random } from '../../src/base/random.js'
-import { drawDelay, drawNormal, type Delay } from '../../simulations/engine/delay.js'
+import { exp } from '../../src/base/math.ts'
+import { Random } from '../../src/base/random.ts'
+import { drawDelay, drawNormal, type Delay } from '../../simulations/engine/delay.ts'
 
 const DRAWS = 40_000
 

@@ -1,6 +1,6 @@
 /** Tests which faults the ring swarm may combine in one generated scenario. */
 import { expect, test } from '@jest/globals'
-import { drawRingScenario } from '../../simulations/swarm/ring/generators/draw-ring.js'
+import { drawRingScenario } from '../../simulations/swarm/ring/generators/draw-ring.ts'
 
 const SEEDS = 400
 

@@ -1,11 +1,11 @@
 /** Tests that the exemptions of the drills excuse no more than the documented limits. */
 import { describe, expect, test } from '@jest/globals'
-import { findFutureRowExemption } from '../../simulations/swarm/ring/drills/drill-exemptions.js'
-import { KEYSPACE } from '../../simulations/swarm/ring/keyspace.js'
-import { RowStore } from '../../simulations/swarm/ring/simulated-parts/row-store.js'
-import { encodeUtf8 } from '../../src/base/utf8.js'
-import { encodeRowEntry } from '../../src/features/kv/core/row.js'
-import { bootstrapRing, hostIdFor } from '../cluster/fixture.js'
+import { findFutureRowExemption } from '../../simulations/swarm/ring/drills/drill-exemptions.ts'
+import { KEYSPACE } from '../../simulations/swarm/ring/keyspace.ts'
+import { RowStore } from '../../simulations/swarm/ring/simulated-parts/row-store.ts'
+import { encodeUtf8 } from '../../src/base/utf8.ts'
+import { encodeRowEntry } from '../../src/features/kv/core/row.ts'
+import { bootstrapRing, hostIdFor } from '../cluster/fixture.ts'
 
 describe('a replica that lacks a row', () => {
   const NOW = 100_000

@@ -1,26 +1,26 @@
 /** Tests that the exemptions of the ring and lock checkers excuse no more than they must. */
 import { expect, test } from '@jest/globals'
-import { createLossPredicate, locateRow } from '../../simulations/swarm/ring/checkers/data-loss.js'
-import { ClientHistory } from '../../simulations/swarm/ring/checkers/history.js'
-import { needsLostNode } from '../../simulations/swarm/ring/checkers/moved-ranges.js'
-import { OutageLog } from '../../simulations/swarm/ring/checkers/outage-log.js'
-import { RequestedChangeCheck } from '../../simulations/swarm/ring/checkers/requested-changes.js'
-import { KEYSPACE } from '../../simulations/swarm/ring/keyspace.js'
-import { LockChecks } from '../../simulations/swarm/locks/checkers/lock-checks.js'
-import { injectFault, type Fault } from '../../simulations/engine/fault.js'
-import { World } from '../../simulations/engine/world.js'
-import { assertDefined, at } from '../../src/base/assert.js'
-import { compareBytes } from '../../src/base/byte-order.js'
-import { encodeUtf8 } from '../../src/base/utf8.js'
-import { createChangeRequest, NO_AUTHOR } from '../../src/cluster/change-request.js'
-import { encodeRowEntry } from '../../src/features/kv/core/row.js'
+import { createLossPredicate, locateRow } from '../../simulations/swarm/ring/checkers/data-loss.ts'
+import { ClientHistory } from '../../simulations/swarm/ring/checkers/history.ts'
+import { needsLostNode } from '../../simulations/swarm/ring/checkers/moved-ranges.ts'
+import { OutageLog } from '../../simulations/swarm/ring/checkers/outage-log.ts'
+import { RequestedChangeCheck } from '../../simulations/swarm/ring/checkers/requested-changes.ts'
+import { KEYSPACE } from '../../simulations/swarm/ring/keyspace.ts'
+import { LockChecks } from '../../simulations/swarm/locks/checkers/lock-checks.ts'
+import { injectFault, type Fault } from '../../simulations/engine/fault.ts'
+import { World } from '../../simulations/engine/world.ts'
+import { assertDefined, at } from '../../src/base/assert.ts'
+import { compareBytes } from '../../src/base/byte-order.ts'
+import { encodeUtf8 } from '../../src/base/utf8.ts'
+import { createChangeRequest, NO_AUTHOR } from '../../src/cluster/change-request.ts'
+import { encodeRowEntry } from '../../src/features/kv/core/row.ts'
 import {
   applyChanges,
   bootstrapRing,
   createJoiningNode,
   hostIdFor,
   withKeyspace,
-} from '../cluster/fixture.js'
+} from '../cluster/fixture.ts'
 
 const ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
 const { record } = ring

@@ -1,12 +1,12 @@
 /** Tests the simulator's fault injection: each fault has the specified effect and duration. */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.ts'
 import {
   injectFault,
   scheduleFaults,
   type Fault,
   type FaultStep,
-} from '../../simulations/engine/fault.js'
+} from '../../simulations/engine/fault.ts'
 import {
   formCluster,
   nth,
@@ -16,7 +16,7 @@ import {
   getGossipView,
   hasGossipConverged,
   type FormedCluster,
-} from '../gossip/simulated/cluster-helpers.js'
+} from '../gossip/simulated/cluster-helpers.ts'
 
 function runWithFault(seed: number, fault: Fault, span: number, count = 6): FormedCluster {
   const cluster = formCluster(count, { seed })

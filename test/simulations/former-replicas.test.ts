@@ -3,13 +3,13 @@
  * rows.
  */
 import { expect, test } from '@jest/globals'
-import { findRowsAtFormerReplicas } from '../../simulations/swarm/ring/checkers/replica-convergence.js'
-import { RowStore } from '../../simulations/swarm/ring/simulated-parts/row-store.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { encodeUtf8 } from '../../src/base/utf8.js'
-import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
-import { decodeRowLocation, encodeRowEntry } from '../../src/features/kv/core/row.js'
-import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
+import { findRowsAtFormerReplicas } from '../../simulations/swarm/ring/checkers/replica-convergence.ts'
+import { RowStore } from '../../simulations/swarm/ring/simulated-parts/row-store.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { encodeUtf8 } from '../../src/base/utf8.ts'
+import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.ts'
+import { decodeRowLocation, encodeRowEntry } from '../../src/features/kv/core/row.ts'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.ts'
 
 test('a former replica is reported until it has dropped its rows', () => {
   const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 2)

@@ -1,7 +1,7 @@
 /** Runs the routine of a large cluster that only gossips: for 100 s, and for a day in the soak. */
 import { expect, test } from '@jest/globals'
-import { runGossipLife } from '../../simulations/swarm/gossip/life/run-gossip-life.js'
-import { sample } from '../harness/soak.js'
+import { runGossipLife } from '../../simulations/swarm/gossip/life/run-gossip-life.ts'
+import { sample } from '../harness/soak.ts'
 
 const DAY_MS = 86_400_000
 

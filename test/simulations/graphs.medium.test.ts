@@ -1,11 +1,11 @@
 /** The graphs of scenarios, and what they mean to each kind of protocol. */
 import { describe, expect, test } from '@jest/globals'
-import { drawGraph } from '../../simulations/command/report/graph-layout.js'
-import { simulate, sweep } from '../../simulations/command/library/simulate.js'
-import { Graph, type PlannedGraph } from '../../simulations/engine/graph.js'
-import { createNodes, createScenario } from '../../simulations/scenarios/built-in/cluster.js'
-import { findTheory } from '../../simulations/scenarios/measures/theory.js'
-import type { SimulatedNode } from '../../src/base/simulated-protocol.js'
+import { drawGraph } from '../../simulations/command/report/graph-layout.ts'
+import { simulate, sweep } from '../../simulations/command/library/simulate.ts'
+import { Graph, type PlannedGraph } from '../../simulations/engine/graph.ts'
+import { createNodes, createScenario } from '../../simulations/scenarios/built-in/cluster.ts'
+import { findTheory } from '../../simulations/scenarios/measures/theory.ts'
+import type { SimulatedNode } from '../../src/base/simulated-protocol.ts'
 
 const PUBLISH = { at: 1000, fault: { kind: 'publish', node: 'n1', key: 'k', value: 'v' } } as const
 const IDLE = { wakeAt: Infinity, wake: () => [], receive: () => [] }

@@ -3,7 +3,7 @@
  */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { EventHeap } from '../../simulations/engine/heap.js'
+import { EventHeap } from '../../simulations/engine/heap.ts'
 
 test('entries are popped by time, and in insertion order for equal times', async () => {
   const operation = fc.oneof(fc.nat(9), fc.constant(null))

@@ -1,18 +1,18 @@
 /** Tests that a jump over idle time has the same effect on a cluster as simulating that time. */
 import { describe, expect, test } from '@jest/globals'
-import type { Millis } from '../../src/base/machine.js'
-import { injectFault } from '../../simulations/engine/fault.js'
-import { skipIdleTime } from '../../simulations/engine/idle-time.js'
-import type { World } from '../../simulations/engine/world.js'
-import { listStartFaults, LONG_SPAN_KINDS } from '../../simulations/swarm/long-spans.js'
+import type { Millis } from '../../src/base/machine.ts'
+import { injectFault } from '../../simulations/engine/fault.ts'
+import { skipIdleTime } from '../../simulations/engine/idle-time.ts'
+import type { World } from '../../simulations/engine/world.ts'
+import { listStartFaults, LONG_SPAN_KINDS } from '../../simulations/swarm/long-spans.ts'
 import {
   bootstrapCluster,
   getRingRecord,
   listRingMembers,
   submitChange,
   waitForRingRecord,
-} from '../cluster/simulated/ring-helpers.js'
-import { findEvents, formCluster, getGossipView, nth } from '../gossip/simulated/cluster-helpers.js'
+} from '../cluster/simulated/ring-helpers.ts'
+import { findEvents, formCluster, getGossipView, nth } from '../gossip/simulated/cluster-helpers.ts'
 
 const MINUTE_MS = 60_000
 const DAY_MS = 1440 * MINUTE_MS

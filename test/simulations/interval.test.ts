@@ -1,6 +1,6 @@
 /** Checks the confidence interval of a mean against values from scipy. */
 import { expect, test } from '@jest/globals'
-import { computeMeanInterval } from '../../simulations/scenarios/measures/interval.js'
+import { computeMeanInterval } from '../../simulations/scenarios/measures/interval.ts'
 
 // scipy.stats.t.interval(0.95, n - 1, x.mean(), scipy.stats.sem(x))
 test.each([

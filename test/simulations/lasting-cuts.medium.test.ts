@@ -1,7 +1,7 @@
 /** Nodes that the lasting links keep apart cannot agree. That fails no run, and is no convergence. */
 import { expect, test } from '@jest/globals'
-import { parseGossipScenario } from '../../simulations/command/gossip-file.js'
-import { MeasuredRun } from '../../simulations/scenarios/measures/measured.js'
+import { parseGossipScenario } from '../../simulations/command/gossip-file.ts'
+import { MeasuredRun } from '../../simulations/scenarios/measures/measured.ts'
 
 const CUT = { loss: 1 }
 const PARTITION = { between: ['eu', 'us'], link: CUT }

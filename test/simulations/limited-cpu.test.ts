@@ -1,13 +1,13 @@
 /** Tests how simulated processes queue for a limited number of cores, at an agent's costs. */
 import { expect, test } from '@jest/globals'
-import { AGENT_CPU_COSTS_US as COSTS } from '../../simulations/engine/cpu-costs.js'
-import { injectDisturbance, type Disturbance } from '../../simulations/engine/disturbance.js'
-import { Kernel } from '../../simulations/engine/kernel.js'
-import { parseGossipScenario } from '../../simulations/command/gossip-file.js'
-import { TIME_SLICE_US } from '../../simulations/engine/processor.js'
-import { runScenario } from '../../simulations/scenarios/run.js'
-import { NEVER, STREAM_IDLE_TIMEOUT_MS } from '../../src/base/machine.js'
-import type { Channel, Effect, Machine, Millis } from '../../src/base/machine.js'
+import { AGENT_CPU_COSTS_US as COSTS } from '../../simulations/engine/cpu-costs.ts'
+import { injectDisturbance, type Disturbance } from '../../simulations/engine/disturbance.ts'
+import { Kernel } from '../../simulations/engine/kernel.ts'
+import { parseGossipScenario } from '../../simulations/command/gossip-file.ts'
+import { TIME_SLICE_US } from '../../simulations/engine/processor.ts'
+import { runScenario } from '../../simulations/scenarios/run.ts'
+import { NEVER, STREAM_IDLE_TIMEOUT_MS } from '../../src/base/machine.ts'
+import type { Channel, Effect, Machine, Millis } from '../../src/base/machine.ts'
 
 /** Lists its inputs, and has no effects. */
 class Listener implements Machine<never, never> {

@@ -3,8 +3,8 @@ import { expect, test } from '@jest/globals'
 import {
   findLinearizabilityViolation,
   type RegisterOperation,
-} from '../../simulations/checkers/linearizability.js'
-import { Random } from '../../src/base/random.js'
+} from '../../simulations/checkers/linearizability.ts'
+import { Random } from '../../src/base/random.ts'
 
 const HISTORIES = 12_000
 

@@ -1,7 +1,7 @@
 /** How the lock simulator delivers ring records. */
 import { expect, test } from '@jest/globals'
-import { injectDisturbance } from '../../simulations/engine/disturbance.js'
-import { LockCluster } from '../locks/lock-cluster.js'
+import { injectDisturbance } from '../../simulations/engine/disturbance.ts'
+import { LockCluster } from '../locks/lock-cluster.ts'
 
 test.each([0.1, 0.3, 0.5, 0.7, 0.9])(
   'a paused agent ends up with the newer of two ring records, %d ms apart',

@@ -1,20 +1,20 @@
 /** Tests which missed writes a replica's report of missing rows excuses. */
 import { expect, test } from '@jest/globals'
-import { Exemptions } from '../../simulations/checkers/exemptions.js'
-import { locateRow } from '../../simulations/swarm/ring/checkers/data-loss.js'
-import { MissedWriteChecks } from '../../simulations/swarm/ring/checkers/missed-write-checks.js'
-import { KEYSPACE } from '../../simulations/swarm/ring/keyspace.js'
-import { RowStore } from '../../simulations/swarm/ring/simulated-parts/row-store.js'
-import { assertDefined, at } from '../../src/base/assert.js'
-import { getOrCompute } from '../../src/base/cache.js'
-import { encodeUtf8 } from '../../src/base/utf8.js'
-import { decodeRowLocation, encodeRowEntry, getRangeSpans } from '../../src/features/kv/core/row.js'
+import { Exemptions } from '../../simulations/checkers/exemptions.ts'
+import { locateRow } from '../../simulations/swarm/ring/checkers/data-loss.ts'
+import { MissedWriteChecks } from '../../simulations/swarm/ring/checkers/missed-write-checks.ts'
+import { KEYSPACE } from '../../simulations/swarm/ring/keyspace.ts'
+import { RowStore } from '../../simulations/swarm/ring/simulated-parts/row-store.ts'
+import { assertDefined, at } from '../../src/base/assert.ts'
+import { getOrCompute } from '../../src/base/cache.ts'
+import { encodeUtf8 } from '../../src/base/utf8.ts'
+import { decodeRowLocation, encodeRowEntry, getRangeSpans } from '../../src/features/kv/core/row.ts'
 import {
   raiseWatermarksTo,
   WatermarkMap,
-} from '../../src/features/kv/core/store/repair-watermarks.js'
-import type { HostId } from '../../src/gossip/identity.js'
-import { bootstrapRing, withKeyspace } from '../cluster/fixture.js'
+} from '../../src/features/kv/core/store/repair-watermarks.ts'
+import type { HostId } from '../../src/gossip/identity.ts'
+import { bootstrapRing, withKeyspace } from '../cluster/fixture.ts'
 
 const LOST_AT = 1000
 

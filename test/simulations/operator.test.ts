@@ -1,18 +1,18 @@
 /** Tests the simulated operators that repair rings in the swarm. */
 import { expect, test } from '@jest/globals'
-import { AdviceFollower } from '../../simulations/swarm/ring/simulated-parts/advice-follower.js'
-import { SimulatedOperator } from '../../simulations/swarm/ring/simulated-parts/advised-operator.js'
-import { isSalvageable } from '../../simulations/swarm/ring/simulated-parts/operator-cleanup.js'
-import { World } from '../../simulations/engine/world.js'
-import { assertDefined } from '../../src/base/assert.js'
-import type { RingRecord } from '../../src/cluster/record/record.js'
+import { AdviceFollower } from '../../simulations/swarm/ring/simulated-parts/advice-follower.ts'
+import { SimulatedOperator } from '../../simulations/swarm/ring/simulated-parts/advised-operator.ts'
+import { isSalvageable } from '../../simulations/swarm/ring/simulated-parts/operator-cleanup.ts'
+import { World } from '../../simulations/engine/world.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import type { RingRecord } from '../../src/cluster/record/record.ts'
 import {
   bootstrapCluster,
   startJoiningHost,
   createShopKeyspace,
   getRingRecord,
-} from '../cluster/simulated/ring-helpers.js'
-import { nth } from '../gossip/simulated/cluster-helpers.js'
+} from '../cluster/simulated/ring-helpers.ts'
+import { nth } from '../gossip/simulated/cluster-helpers.ts'
 
 test('a live joining node counts towards the quorum of the ranges already read from it', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 1 })

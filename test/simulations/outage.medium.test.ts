@@ -3,8 +3,8 @@ import {
   drawOutage,
   findMissingOutagePairs,
   OUTAGES_PER_ROUND,
-} from '../../simulations/swarm/outage.js'
-import { sample } from '../harness/soak.js'
+} from '../../simulations/swarm/outage.ts'
+import { sample } from '../harness/soak.ts'
 
 const drawRound = (round: number) =>
   Array.from({ length: OUTAGES_PER_ROUND }, (_, i) => drawOutage(round * OUTAGES_PER_ROUND + i))

@@ -1,16 +1,16 @@
 /** A protocol's own measures and parameters, the length of a run, and the size of light clusters. */
 import { describe, expect, test } from '@jest/globals'
-import { configureModule } from '../../simulations/command/custom-protocols.js'
-import { simulate, sweep } from '../../simulations/command/library/simulate.js'
-import { estimateMemory, findMemoryProblem } from '../../simulations/command/memory.js'
-import { plotOwnMeasure } from '../../simulations/command/report/own-measures.js'
-import { GroupTally } from '../../simulations/command/sweep/tally.js'
-import type { Fault } from '../../simulations/engine/fault.js'
-import { ProtocolError } from '../../simulations/protocols/custom/custom-node.js'
-import { createNodes, createScenario } from '../../simulations/scenarios/built-in/cluster.js'
-import { formatMeasureValue } from '../../simulations/scenarios/measures/labels.js'
-import { assertDefined } from '../../src/base/assert.js'
-import type { SimulatedNode, SimulatedProtocol } from '../../src/base/simulated-protocol.js'
+import { configureModule } from '../../simulations/command/custom-protocols.ts'
+import { simulate, sweep } from '../../simulations/command/library/simulate.ts'
+import { estimateMemory, findMemoryProblem } from '../../simulations/command/memory.ts'
+import { plotOwnMeasure } from '../../simulations/command/report/own-measures.ts'
+import { GroupTally } from '../../simulations/command/sweep/tally.ts'
+import type { Fault } from '../../simulations/engine/fault.ts'
+import { ProtocolError } from '../../simulations/protocols/custom/custom-node.ts'
+import { createNodes, createScenario } from '../../simulations/scenarios/built-in/cluster.ts'
+import { formatMeasureValue } from '../../simulations/scenarios/measures/labels.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import type { SimulatedNode, SimulatedProtocol } from '../../src/base/simulated-protocol.ts'
 
 const IDLE = { wakeAt: Infinity, wake: () => [], receive: () => [] }
 const scenario = { nodes: 4, settled: true, duration: '3 s' }

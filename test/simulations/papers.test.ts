@@ -3,12 +3,12 @@
  * published shape.
  */
 import { expect, test } from '@jest/globals'
-import { papers } from '../../simulations/scenarios/papers/catalogue.js'
-import { MeasuredRun } from '../../simulations/scenarios/measures/measured.js'
-import type { Summary } from '../../simulations/scenarios/measures/summary.js'
-import { assertDefined } from '../../src/base/assert.js'
-import { runCli as command } from '../../src/cli/run.js'
-import { FakeContext } from '../cli/fake-context.js'
+import { papers } from '../../simulations/scenarios/papers/catalogue.ts'
+import { MeasuredRun } from '../../simulations/scenarios/measures/measured.ts'
+import type { Summary } from '../../simulations/scenarios/measures/summary.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { runCli as command } from '../../src/cli/run.ts'
+import { FakeContext } from '../cli/fake-context.ts'
 
 const findPaper = (name: string) =>
   assertDefined(

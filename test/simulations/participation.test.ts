@@ -1,13 +1,13 @@
 /** A protocol has no value for an event in which it takes no part. */
 import { expect, test } from '@jest/globals'
 import * as heartbeats from '../../examples/protocols/heartbeats.mjs'
-import { simulate } from '../../simulations/command/library/simulate.js'
-import type { ScenarioDocument } from '../../simulations/command/library/types.js'
-import { GroupTally } from '../../simulations/command/sweep/tally.js'
-import { builtInProtocols } from '../../simulations/protocols/catalogue.js'
-import { measureDeclarations } from '../../simulations/scenarios/measures/declarations.js'
-import { findRolesByTrial } from '../../simulations/scenarios/role-trials.js'
-import type { SimulatedProtocol } from '../../src/base/simulated-protocol.js'
+import { simulate } from '../../simulations/command/library/simulate.ts'
+import type { ScenarioDocument } from '../../simulations/command/library/types.ts'
+import { GroupTally } from '../../simulations/command/sweep/tally.ts'
+import { builtInProtocols } from '../../simulations/protocols/catalogue.ts'
+import { measureDeclarations } from '../../simulations/scenarios/measures/declarations.ts'
+import { findRolesByTrial } from '../../simulations/scenarios/role-trials.ts'
+import type { SimulatedProtocol } from '../../src/base/simulated-protocol.ts'
 
 const TRAFFIC = [
   'steadyBytesPerSecond',

@@ -1,15 +1,15 @@
 /** Asserts the shape of the failure detector's trade-off, which docs/benchmarks.md tabulates. */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import { getOrCompute } from '../../src/base/cache.js'
-import { Random } from '../../src/base/random.js'
-import { protocolSettings, type ProtocolSettings } from '../../src/gossip/protocol-settings.js'
-import { MeasuredRun } from '../../simulations/scenarios/measures/measured.js'
-import { findScope, type RunScope } from '../../simulations/scenarios/measures/scope.js'
-import type { Summary } from '../../simulations/scenarios/measures/summary.js'
-import { detectionScenario } from '../../simulations/scenarios/built-in/detection.js'
-import type { NamedScenario } from '../../simulations/scenarios/built-in/named.js'
-import { noiseScenario } from '../../simulations/scenarios/built-in/noise.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { getOrCompute } from '../../src/base/cache.ts'
+import { Random } from '../../src/base/random.ts'
+import { protocolSettings, type ProtocolSettings } from '../../src/gossip/protocol-settings.ts'
+import { MeasuredRun } from '../../simulations/scenarios/measures/measured.ts'
+import { findScope, type RunScope } from '../../simulations/scenarios/measures/scope.ts'
+import type { Summary } from '../../simulations/scenarios/measures/summary.ts'
+import { detectionScenario } from '../../simulations/scenarios/built-in/detection.ts'
+import type { NamedScenario } from '../../simulations/scenarios/built-in/named.ts'
+import { noiseScenario } from '../../simulations/scenarios/built-in/noise.ts'
 
 const SEEDS = [1, 2, 3, 4, 5, 6]
 /** False alarms are rare at high thresholds, so their order needs more runs. */

@@ -1,6 +1,6 @@
 /** Tests that a cluster preloaded in the converged state behaves like one that formed by gossip. */
 import { expect, test } from '@jest/globals'
-import { World } from '../../simulations/engine/world.js'
+import { World } from '../../simulations/engine/world.ts'
 import {
   listMarkedDown,
   listDistinctDigests,
@@ -8,7 +8,7 @@ import {
   findEvents,
   getGossipView,
   hasGossipConverged,
-} from '../gossip/simulated/cluster-helpers.js'
+} from '../gossip/simulated/cluster-helpers.ts'
 
 function createPreloadedCluster() {
   const world = new World({ seed: 1 })

@@ -1,10 +1,10 @@
 /** Tests which replications the swarm accepts after the removal of a datacenter. */
 import { expect, test } from '@jest/globals'
-import { findDeviations } from '../../simulations/swarm/ring/datacenter-removal/removal-outcome.js'
-import type { RingChange } from '../../src/cluster/change-request.js'
-import { previewDatacenterRemoval } from '../../src/cluster/changes/recovery/datacenter-removal-preview.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { applyChanges, bootstrapRing, hostIdFor } from '../cluster/fixture.js'
+import { findDeviations } from '../../simulations/swarm/ring/datacenter-removal/removal-outcome.ts'
+import type { RingChange } from '../../src/cluster/change-request.ts'
+import { previewDatacenterRemoval } from '../../src/cluster/changes/recovery/datacenter-removal-preview.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { applyChanges, bootstrapRing, hostIdFor } from '../cluster/fixture.ts'
 
 const { record } = applyChanges(bootstrapRing('n1', 'n2', 'n3@dc2/rack1'), [
   { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 2, dc2: 1 }) },

@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals'
-import { judgeBalance } from '../../simulations/swarm/ring/checkers/ring-balance.js'
-import type { RingRecord } from '../../src/cluster/record/record.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { applyChanges, bootstrapRing } from '../cluster/fixture.js'
+import { judgeBalance } from '../../simulations/swarm/ring/checkers/ring-balance.ts'
+import type { RingRecord } from '../../src/cluster/record/record.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { applyChanges, bootstrapRing } from '../cluster/fixture.ts'
 
 const { record: base } = applyChanges(
   bootstrapRing('n1@dc1/rack1', 'n2@dc1/rack1', 'n3@dc2/rack1', 'n4@dc2/rack1'),

@@ -1,8 +1,8 @@
 /** Tests which moves the ring invariant checker expects to stay blocked by a dead node. */
 import { expect, test } from '@jest/globals'
-import { runRing } from '../../simulations/swarm/ring/ring-run.js'
-import type { RingScenario } from '../../simulations/swarm/ring/ring-scenario.js'
-import { toBareScenario } from './swarm/bare-scenario.js'
+import { runRing } from '../../simulations/swarm/ring/ring-run.ts'
+import type { RingScenario } from '../../simulations/swarm/ring/ring-scenario.ts'
+import { toBareScenario } from './swarm/bare-scenario.ts'
 
 const racks = [1, 3, 3, 2, 3, 3, 1, 1, 1]
 

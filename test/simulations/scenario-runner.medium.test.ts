@@ -1,7 +1,7 @@
 /** Tests the scenario runner: determinism, invariant checks and counters. */
 import { expect, test } from '@jest/globals'
-import { GossipRun, runScenario } from '../../simulations/scenarios/run.js'
-import type { Scenario } from '../../simulations/engine/scenario.js'
+import { GossipRun, runScenario } from '../../simulations/scenarios/run.ts'
+import type { Scenario } from '../../simulations/engine/scenario.ts'
 
 const nodes = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6'].map((name, index) => {
   return { name, dc: 'dc1', rack: 'rack1', startAt: 100 * index }

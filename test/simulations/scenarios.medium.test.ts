@@ -3,13 +3,13 @@
  * and plain SWIM performs worse where expected.
  */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../src/base/assert.js'
-import { Random } from '../../src/base/random.js'
-import { applyVariant, findVariant } from '../../simulations/protocols/configurations.js'
-import { MeasuredRun } from '../../simulations/scenarios/measures/measured.js'
-import { namedScenarios } from '../../simulations/scenarios/built-in/catalogue.js'
-import type { Scenario } from '../../simulations/engine/scenario.js'
-import { sample } from '../harness/soak.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { Random } from '../../src/base/random.ts'
+import { applyVariant, findVariant } from '../../simulations/protocols/configurations.ts'
+import { MeasuredRun } from '../../simulations/scenarios/measures/measured.ts'
+import { namedScenarios } from '../../simulations/scenarios/built-in/catalogue.ts'
+import type { Scenario } from '../../simulations/engine/scenario.ts'
+import { sample } from '../harness/soak.ts'
 
 type ScenarioOptions = Readonly<Record<string, number | string>>
 

@@ -1,8 +1,8 @@
 /** The scheduler's chains and the parsing of addresses are shortcuts, which must equal the plain way. */
 import { expect, test } from '@jest/globals'
-import { addressForIndex, parseHostIndex } from '../../simulations/engine/addresses.js'
-import { VirtualScheduler } from '../../simulations/engine/scheduler.js'
-import { Random } from '../../src/base/random.js'
+import { addressForIndex, parseHostIndex } from '../../simulations/engine/addresses.ts'
+import { VirtualScheduler } from '../../simulations/engine/scheduler.ts'
+import { Random } from '../../src/base/random.ts'
 
 test.each([1, 2, 3])('tasks run by time, and then in the order of scheduling (seed %d)', (seed) => {
   const random = Random.from(seed)

@@ -3,18 +3,18 @@
  * drift.
  */
 import { describe, expect, test } from '@jest/globals'
-import { injectFault } from '../../simulations/engine/fault.js'
-import { FAULT_FREE_LINK, Links } from '../../simulations/engine/links.js'
-import { Kernel } from '../../simulations/engine/kernel.js'
-import { NEVER, type Effect, type Machine, type Millis } from '../../src/base/machine.js'
-import { Random } from '../../src/base/random.js'
+import { injectFault } from '../../simulations/engine/fault.ts'
+import { FAULT_FREE_LINK, Links } from '../../simulations/engine/links.ts'
+import { Kernel } from '../../simulations/engine/kernel.ts'
+import { NEVER, type Effect, type Machine, type Millis } from '../../src/base/machine.ts'
+import { Random } from '../../src/base/random.ts'
 import {
   listMarkedDown,
   formCluster,
   nth,
   findEvents,
   hasGossipConverged,
-} from '../gossip/simulated/cluster-helpers.js'
+} from '../gossip/simulated/cluster-helpers.ts'
 
 interface Beat {
   readonly kind: 'beat'

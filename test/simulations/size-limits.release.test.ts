@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from '@jest/globals'
-import { namedScenarios } from '../../simulations/scenarios/built-in/catalogue.js'
+import { namedScenarios } from '../../simulations/scenarios/built-in/catalogue.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const TIMEOUT_MS = 1_800_000

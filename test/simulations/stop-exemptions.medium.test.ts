@@ -1,9 +1,9 @@
 /** Tests that the checker of safe stops counts each request that it does not hold against a stop. */
 import { expect, test } from '@jest/globals'
-import { Probes } from '../../simulations/swarm/ring/drills/probes.js'
-import { checkSafeStops } from '../../simulations/swarm/ring/drills/stop-checks.js'
-import { Random } from '../../src/base/random.js'
-import { AssembledRing } from '../features/kv/agent/assembled-ring.js'
+import { Probes } from '../../simulations/swarm/ring/drills/probes.ts'
+import { checkSafeStops } from '../../simulations/swarm/ring/drills/stop-checks.ts'
+import { Random } from '../../src/base/random.ts'
+import { AssembledRing } from '../features/kv/agent/assembled-ring.ts'
 
 /** Starts n1 to n3 in dc1, and n4 and n5 in dc2, whose quorum needs both. */
 async function startRing(): Promise<AssembledRing> {

@@ -1,11 +1,11 @@
 /** Tests how the swarm verifies an agent's claim that the replicas in external stores are equal. */
 import { expect, test } from '@jest/globals'
-import { RowStore } from '../../simulations/swarm/ring/simulated-parts/row-store.js'
-import { StoreClaimChecks } from '../../simulations/swarm/ring/checkers/store-claims.js'
-import { encodeUtf8 } from '../../src/base/utf8.js'
-import { encodeRowEntry } from '../../src/features/kv/core/row.js'
-import { MIN_TOKEN } from '../../src/ring/token.js'
-import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
+import { RowStore } from '../../simulations/swarm/ring/simulated-parts/row-store.ts'
+import { StoreClaimChecks } from '../../simulations/swarm/ring/checkers/store-claims.ts'
+import { encodeUtf8 } from '../../src/base/utf8.ts'
+import { encodeRowEntry } from '../../src/features/kv/core/row.ts'
+import { MIN_TOKEN } from '../../src/ring/token.ts'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.ts'
 
 const NOON = 1_800_000_000_000
 const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))

@@ -1,10 +1,10 @@
 /** Tests the reference protocols push, pull and push-pull, and the theory that is plotted with them. */
 import { describe, expect, test } from '@jest/globals'
-import { sweep } from '../../simulations/command/library/simulate.js'
-import { resolveScenario } from '../../simulations/command/library/resolve.js'
-import { computeExpectedRounds } from '../../simulations/scenarios/measures/synchronous-gossip.js'
-import { findTheory } from '../../simulations/scenarios/measures/theory.js'
-import { EPIDEMIC_MODES } from '../../simulations/protocols/epidemic.js'
+import { sweep } from '../../simulations/command/library/simulate.ts'
+import { resolveScenario } from '../../simulations/command/library/resolve.ts'
+import { computeExpectedRounds } from '../../simulations/scenarios/measures/synchronous-gossip.ts'
+import { findTheory } from '../../simulations/scenarios/measures/theory.ts'
+import { EPIDEMIC_MODES } from '../../simulations/protocols/epidemic.ts'
 
 describe('the expected rounds', () => {
   test.each([32, 1000, 10_000])('of push on %i nodes are log2 N + ln N + 1.18', (nodes) => {

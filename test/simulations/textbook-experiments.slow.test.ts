@@ -3,9 +3,9 @@
  * 4, with seeds that they do not use.
  */
 import { expect, test } from '@jest/globals'
-import { sweep } from '../../simulations/command/library/simulate.js'
-import { computeExpectedRounds } from '../../simulations/scenarios/measures/synchronous-gossip.js'
-import { EPIDEMIC_MODES } from '../../simulations/protocols/epidemic.js'
+import { sweep } from '../../simulations/command/library/simulate.ts'
+import { computeExpectedRounds } from '../../simulations/scenarios/measures/synchronous-gossip.ts'
+import { EPIDEMIC_MODES } from '../../simulations/protocols/epidemic.ts'
 
 const listSeeds = (count: number): number[] => Array.from({ length: count }, (_, i) => 1001 + i)
 

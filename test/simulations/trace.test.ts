@@ -1,11 +1,11 @@
 /** Tests that the simulator is deterministic: a seed gives the same trace hash on any machine. */
 import { describe, expect, test } from '@jest/globals'
-import type { Channel, Effect, Machine } from '../../src/base/machine.js'
-import type { Random } from '../../src/base/random.js'
-import { injectFault } from '../../simulations/engine/fault.js'
-import { Kernel } from '../../simulations/engine/kernel.js'
-import { World } from '../../simulations/engine/world.js'
-import { keepSeeds } from '../harness/seed-shift.js'
+import type { Channel, Effect, Machine } from '../../src/base/machine.ts'
+import type { Random } from '../../src/base/random.ts'
+import { injectFault } from '../../simulations/engine/fault.ts'
+import { Kernel } from '../../simulations/engine/kernel.ts'
+import { World } from '../../simulations/engine/world.ts'
+import { keepSeeds } from '../harness/seed-shift.ts'
 
 /**
  * Runs ten nodes for ten seconds with faults and several delay distributions, and returns the trace

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals'
-import { encodeDataFrame } from '../../simulations/swarm/ring/simulated-parts/frames.js'
-import { VirtualRpc } from '../../simulations/swarm/ring/simulated-parts/virtual-rpc.js'
-import { HostLegend, formatMessageLine } from '../../simulations/swarm/transcript.js'
+import { encodeDataFrame } from '../../simulations/swarm/ring/simulated-parts/frames.ts'
+import { VirtualRpc } from '../../simulations/swarm/ring/simulated-parts/virtual-rpc.ts'
+import { HostLegend, formatMessageLine } from '../../simulations/swarm/transcript.ts'
 
 test('the transcript shows an RPC between stores with its method name', () => {
   const sent: Uint8Array[] = []

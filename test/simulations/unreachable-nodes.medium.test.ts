@@ -1,17 +1,17 @@
 /** Runs on graphs in which an update cannot reach every node. */
 import { expect, test } from '@jest/globals'
-import type { Fault, FaultStep } from '../../simulations/engine/fault.js'
-import type { Edge } from '../../simulations/engine/graph.js'
-import { getPlannedEnd, type Scenario } from '../../simulations/engine/scenario.js'
+import type { Fault, FaultStep } from '../../simulations/engine/fault.ts'
+import type { Edge } from '../../simulations/engine/graph.ts'
+import { getPlannedEnd, type Scenario } from '../../simulations/engine/scenario.ts'
 import {
   createEpidemicProtocol,
   EPIDEMIC_MODES,
   type EpidemicMode,
-} from '../../simulations/protocols/epidemic.js'
-import { createNodes, createScenario } from '../../simulations/scenarios/built-in/cluster.js'
-import { CustomProtocolRun } from '../../simulations/scenarios/custom-run.js'
-import type { RunScope } from '../../simulations/scenarios/measures/scope.js'
-import { Random } from '../../src/base/random.js'
+} from '../../simulations/protocols/epidemic.ts'
+import { createNodes, createScenario } from '../../simulations/scenarios/built-in/cluster.ts'
+import { CustomProtocolRun } from '../../simulations/scenarios/custom-run.ts'
+import type { RunScope } from '../../simulations/scenarios/measures/scope.ts'
+import { Random } from '../../src/base/random.ts'
 
 const PUBLISH = { at: 1000, fault: { kind: 'publish', node: 'n1', key: 'k', value: 'v' } } as const
 

@@ -1,7 +1,7 @@
 /** Tests the cases in which it is hard to tell which update a receipt is for. */
 import { describe, expect, test } from '@jest/globals'
-import { simulate } from '../../simulations/command/library/simulate.js'
-import type { SimulatedProtocol } from '../../src/base/simulated-protocol.js'
+import { simulate } from '../../simulations/command/library/simulate.ts'
+import type { SimulatedProtocol } from '../../src/base/simulated-protocol.ts'
 
 const DELAY_MS = 50
 

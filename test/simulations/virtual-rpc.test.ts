@@ -1,13 +1,13 @@
 /** Tests that a simulated stream stays open only while it has a reader, like a TCP connection. */
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from '@jest/globals'
-import { TimerQueue } from '../../simulations/swarm/ring/simulated-parts/timer-queue.js'
+import { TimerQueue } from '../../simulations/swarm/ring/simulated-parts/timer-queue.ts'
 import {
   STREAM_KEEPALIVE_MS,
   VirtualRpc,
-} from '../../simulations/swarm/ring/simulated-parts/virtual-rpc.js'
-import type { Millis } from '../../src/base/machine.js'
-import type { ServiceClock } from '../../src/base/timers.js'
+} from '../../simulations/swarm/ring/simulated-parts/virtual-rpc.ts'
+import type { Millis } from '../../src/base/machine.ts'
+import type { ServiceClock } from '../../src/base/timers.ts'
 
 const EMPTY = new Uint8Array()
 /** More than a sender may send without credit from its reader. */

@@ -1,12 +1,12 @@
 /** Tests the simulated store with corrupt rows. */
 import { expect, test } from '@jest/globals'
-import { RowStore } from '../../simulations/swarm/ring/simulated-parts/row-store.js'
-import { VirtualStorage } from '../../simulations/swarm/ring/simulated-parts/virtual-storage.js'
-import { compareBytes } from '../../src/base/byte-order.js'
-import { encodeUtf8 } from '../../src/base/utf8.js'
-import { encodeRowEntry } from '../../src/features/kv/core/row.js'
-import { CorruptRowError, type Entry } from '../../src/base/storage.js'
-import { hostIdFor } from '../cluster/fixture.js'
+import { RowStore } from '../../simulations/swarm/ring/simulated-parts/row-store.ts'
+import { VirtualStorage } from '../../simulations/swarm/ring/simulated-parts/virtual-storage.ts'
+import { compareBytes } from '../../src/base/byte-order.ts'
+import { encodeUtf8 } from '../../src/base/utf8.ts'
+import { encodeRowEntry } from '../../src/features/kv/core/row.ts'
+import { CorruptRowError, type Entry } from '../../src/base/storage.ts'
+import { hostIdFor } from '../cluster/fixture.ts'
 
 const stamp = { millis: 1000, counter: 0, hostId: hostIdFor('n1') }
 const rows = 'abcdefgh'

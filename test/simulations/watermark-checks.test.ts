@@ -1,16 +1,16 @@
 /** Tests what a replica may hold in place of a version below its purge watermark. */
 import { expect, test } from '@jest/globals'
-import { locateRow } from '../../simulations/swarm/ring/checkers/data-loss.js'
-import { findWatermarkViolations } from '../../simulations/swarm/ring/checkers/replica-convergence.js'
-import { RowStore } from '../../simulations/swarm/ring/simulated-parts/row-store.js'
-import { assertDefined, at } from '../../src/base/assert.js'
-import { getOrCompute } from '../../src/base/cache.js'
-import { ALL_ROWS } from '../../src/features/kv/core/row.js'
-import { raiseWatermarksTo } from '../../src/features/kv/core/store/repair-watermarks.js'
-import { withPresentedToken } from '../../src/features/kv/core/store/row-fence.js'
-import { encodeRowVersion } from '../../src/features/kv/core/version.js'
-import type { HostId } from '../../src/gossip/identity.js'
-import { bootstrapRing, withKeyspace } from '../cluster/fixture.js'
+import { locateRow } from '../../simulations/swarm/ring/checkers/data-loss.ts'
+import { findWatermarkViolations } from '../../simulations/swarm/ring/checkers/replica-convergence.ts'
+import { RowStore } from '../../simulations/swarm/ring/simulated-parts/row-store.ts'
+import { assertDefined, at } from '../../src/base/assert.ts'
+import { getOrCompute } from '../../src/base/cache.ts'
+import { ALL_ROWS } from '../../src/features/kv/core/row.ts'
+import { raiseWatermarksTo } from '../../src/features/kv/core/store/repair-watermarks.ts'
+import { withPresentedToken } from '../../src/features/kv/core/store/row-fence.ts'
+import { encodeRowVersion } from '../../src/features/kv/core/version.ts'
+import type { HostId } from '../../src/gossip/identity.ts'
+import { bootstrapRing, withKeyspace } from '../cluster/fixture.ts'
 
 const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
 const { key, plan } = assertDefined(locateRow(record, 'cart'), 'a row')

@@ -3,8 +3,8 @@
  * is not.
  */
 import { expect, test } from '@jest/globals'
-import { WorkBudget } from '../../simulations/swarm/ring/checkers/work-budget.js'
-import { World } from '../../simulations/engine/world.js'
+import { WorkBudget } from '../../simulations/swarm/ring/checkers/work-budget.ts'
+import { World } from '../../simulations/engine/world.ts'
 
 /**
  * @returns the reports for a node that starts `count` ballots, one every `intervalMs` milliseconds

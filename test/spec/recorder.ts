@@ -6,25 +6,25 @@
  * They are recorded as tentative where they happen, and confirmed once something depends on them.
  */
 /* oxlint-disable typescript/dot-notation -- index notation reaches private members, with types */
-import { assertDefined } from '../../src/base/assert.js'
-import { LockProposer } from '../../src/locks/proposer.js'
-import { Lease } from '../../src/locks/lease.js'
-import type { LockBodyByKind } from '../../src/locks/lock-message.js'
-import type { LockValue, SessionId } from '../../src/locks/lock.js'
-import { LockAcceptor } from '../../src/locks/acceptor.js'
-import { majority, type LockVoters } from '../../src/cluster/record/record.js'
-import type { HostId } from '../../src/gossip/identity.js'
-import type { Violation } from '../../simulations/checkers/check.js'
-import { toMicros } from '../../simulations/engine/clock.js'
-import { VoterConfigurations } from '../../simulations/swarm/locks/simulated-parts/voter-configurations.js'
-import { generateLockScenario } from '../../simulations/swarm/locks/generators/generate-lock-scenario.js'
-import { runLockScenario } from '../../simulations/swarm/locks/lock-run.js'
-import { hasAccurateClocks, hasNoStaleDisks } from '../../simulations/swarm/locks/lock-scenario.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { LockProposer } from '../../src/locks/proposer.ts'
+import { Lease } from '../../src/locks/lease.ts'
+import type { LockBodyByKind } from '../../src/locks/lock-message.ts'
+import type { LockValue, SessionId } from '../../src/locks/lock.ts'
+import { LockAcceptor } from '../../src/locks/acceptor.ts'
+import { majority, type LockVoters } from '../../src/cluster/record/record.ts'
+import type { HostId } from '../../src/gossip/identity.ts'
+import type { Violation } from '../../simulations/checkers/check.ts'
+import { toMicros } from '../../simulations/engine/clock.ts'
+import { VoterConfigurations } from '../../simulations/swarm/locks/simulated-parts/voter-configurations.ts'
+import { generateLockScenario } from '../../simulations/swarm/locks/generators/generate-lock-scenario.ts'
+import { runLockScenario } from '../../simulations/swarm/locks/lock-run.ts'
+import { hasAccurateClocks, hasNoStaleDisks } from '../../simulations/swarm/locks/lock-scenario.ts'
 import {
   LockWorld,
   type VirtualLockHost,
-} from '../../simulations/swarm/locks/simulated-parts/lock-world.js'
-import { REQUEST_SLOTS, TRANSFER_SLOTS, type Operation, type Step } from './steps.js'
+} from '../../simulations/swarm/locks/simulated-parts/lock-world.ts'
+import { REQUEST_SLOTS, TRANSFER_SLOTS, type Operation, type Step } from './steps.ts'
 
 const LOCK = 'lock 1'
 /** PROPOSERS of trace.pml. Agent n has the leases n + 1, n + 1 + AGENTS, and so on. */

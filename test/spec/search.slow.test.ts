@@ -1,7 +1,7 @@
 /** Exhaustive searches of the specifications, and planted bugs that those searches must find. */
 import { afterAll, describe, expect, test } from '@jest/globals'
-import { soaking } from '../harness/soak.js'
-import { hasSpin, Verifier } from './spin.js'
+import { soaking } from '../harness/soak.ts'
+import { hasSpin, Verifier } from './spin.ts'
 
 const testWithSpin = hasSpin ? test : test.skip
 

@@ -8,12 +8,12 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { sample } from '../harness/soak.js'
-import { createBugPlugin } from '../simulations/swarm/bundle.js'
-import type { PlantedBug } from '../simulations/swarm/planted.js'
-import type { recordTrace } from './recorder.js'
-import { hasSpin, Verifier } from './spin.js'
-import { encodeSteps, OPERATIONS, TRACE_DEFINES, type Operation, type Step } from './steps.js'
+import { sample } from '../harness/soak.ts'
+import { createBugPlugin } from '../simulations/swarm/bundle.ts'
+import type { PlantedBug } from '../simulations/swarm/planted.ts'
+import type { recordTrace } from './recorder.ts'
+import { hasSpin, Verifier } from './spin.ts'
+import { encodeSteps, OPERATIONS, TRACE_DEFINES, type Operation, type Step } from './steps.ts'
 
 const testWithSpin = hasSpin ? test : test.skip
 

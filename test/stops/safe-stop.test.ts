@@ -1,15 +1,15 @@
 /** Tests which evidence a safe stop needs from the other nodes. */
 import { expect, test } from '@jest/globals'
-import { FINDINGS_METADATA_KEY, REPLICA_STATE_METADATA_KEY } from '../../src/base/metadata-keys.js'
-import { Random } from '../../src/base/random.js'
-import { getNodeName } from '../../src/cluster/record/record.js'
-import { createFinding } from '../../src/reports/finding.js'
-import { encodeFindings } from '../../src/reports/findings-metadata.js'
-import { encodeReplicaState } from '../../src/reports/replica-state.js'
-import type { RingView } from '../../src/reports/ring-view.js'
-import { isAlwaysNeeded } from '../../src/reports/stop-safety.js'
-import { applyChanges, bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
-import { StopCluster } from './stop-cluster.js'
+import { FINDINGS_METADATA_KEY, REPLICA_STATE_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { Random } from '../../src/base/random.ts'
+import { getNodeName } from '../../src/cluster/record/record.ts'
+import { createFinding } from '../../src/reports/finding.ts'
+import { encodeFindings } from '../../src/reports/findings-metadata.ts'
+import { encodeReplicaState } from '../../src/reports/replica-state.ts'
+import type { RingView } from '../../src/reports/ring-view.ts'
+import { isAlwaysNeeded } from '../../src/reports/stop-safety.ts'
+import { applyChanges, bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.ts'
+import { StopCluster } from './stop-cluster.ts'
 
 const threeReplicas = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
 const CRASH_LOOP = ['up', 'suspect', 'down', 'up', 'suspect', 'down', 'up', 'suspect', 'down', 'up']

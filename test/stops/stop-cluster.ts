@@ -2,16 +2,16 @@
  * Runs the real `SafeStop` of every node of a ring, on a network that delivers one message at a time
  * in an order that the test chooses. Gossip shows all nodes as up until the test says otherwise.
  */
-import { assertDefined } from '../../src/base/assert.js'
-import { BUILD_METADATA_KEY } from '../../src/base/metadata-keys.js'
-import type { Random } from '../../src/base/random.js'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
-import { encodeBuild } from '../../src/cluster/changes/wire/build-metadata.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import type { RingView } from '../../src/reports/ring-view.js'
-import { SafeStop } from '../../src/stops/safe-stop.js'
-import type { Evidence, GossipView, MemberView } from '../../src/gossip/view.js'
-import { hostIdFor } from '../cluster/fixture.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { BUILD_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import type { Random } from '../../src/base/random.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { encodeBuild } from '../../src/cluster/changes/wire/build-metadata.ts'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import type { RingView } from '../../src/reports/ring-view.ts'
+import { SafeStop } from '../../src/stops/safe-stop.ts'
+import type { Evidence, GossipView, MemberView } from '../../src/gossip/view.ts'
+import { hostIdFor } from '../cluster/fixture.ts'
 
 const NOW = 1_000_000
 const CURRENT_BUILD = {

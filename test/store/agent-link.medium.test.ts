@@ -1,23 +1,23 @@
 /** Tests that a store fetches equal routes once, and ends up with those of each keyspace. */
 import { expect, test } from '@jest/globals'
-import { createClusterReport } from '../../src/agent/api/ring-reports.js'
-import { assertDefined, at } from '../../src/base/assert.js'
-import { Random } from '../../src/base/random.js'
-import type { RingChange } from '../../src/cluster/change-request.js'
-import { findKeyspace } from '../../src/cluster/keyspace.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { createRangesReport } from '../../src/reports/ranges.js'
-import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { fetchRoutes } from '../../src/store/agent-link.js'
-import { KeyspaceRoutes } from '../../src/store/routing.js'
-import { createRingSources } from '../agent/large-ring.js'
+import { createClusterReport } from '../../src/agent/api/ring-reports.ts'
+import { assertDefined, at } from '../../src/base/assert.ts'
+import { Random } from '../../src/base/random.ts'
+import type { RingChange } from '../../src/cluster/change-request.ts'
+import { findKeyspace } from '../../src/cluster/keyspace.ts'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.ts'
+import { createRangesReport } from '../../src/reports/ranges.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { fetchRoutes } from '../../src/store/agent-link.ts'
+import { KeyspaceRoutes } from '../../src/store/routing.ts'
+import { createRingSources } from '../agent/large-ring.ts'
 import {
   applyChanges,
   bootstrapRing,
   createAllAcks,
   createJoiningNode,
   withKeyspaces,
-} from '../cluster/fixture.js'
+} from '../cluster/fixture.ts'
 
 /** An agent at the last of these records. */
 function createAgent(history: readonly EncodedRecord[]) {

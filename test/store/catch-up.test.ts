@@ -1,13 +1,13 @@
 /** When a store may forget that a replica has missed a write. */
 import { expect, jest, test } from '@jest/globals'
-import type { DataPlaneTask } from '../../src/client/client.js'
-import type { RouteResponse } from '../../src/client/route-types.js'
-import { StoreCatchUp } from '../../src/store/catch-up.js'
-import { PageTransfer } from '../../src/store/page-transfer.js'
-import type { PeerCall } from '../../src/store/peer-messages.js'
-import { Routing, StoreRoutes } from '../../src/store/routing.js'
-import { systemRuntime } from '../../src/store/runtime.js'
-import { createServedStore, PEER } from './served-store.js'
+import type { DataPlaneTask } from '../../src/client/client.ts'
+import type { RouteResponse } from '../../src/client/route-types.ts'
+import { StoreCatchUp } from '../../src/store/catch-up.ts'
+import { PageTransfer } from '../../src/store/page-transfer.ts'
+import type { PeerCall } from '../../src/store/peer-messages.ts'
+import { Routing, StoreRoutes } from '../../src/store/routing.ts'
+import { systemRuntime } from '../../src/store/runtime.ts'
+import { createServedStore, PEER } from './served-store.ts'
 
 type RangesResponse = RouteResponse<'GET /v1/ranges'>
 

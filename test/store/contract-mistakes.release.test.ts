@@ -6,14 +6,14 @@
 import { beforeAll, expect, test } from '@jest/globals'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { assertDefined } from '../../src/base/assert.js'
-import { getOrCompute } from '../../src/base/cache.js'
-import { shellQuote } from '../../src/base/shell-quote.js'
-import type { TestCluster } from '../../src/features/kv/cli/store-contract/test-cluster.js'
-import { createStoreRules, runRule } from '../../src/features/kv/cli/store-contract/test-store.js'
-import { ensureBuilt } from '../harness/built.js'
-import { setUpContractRuns } from './contract-runs.js'
-import { CRASH_MESSAGE, PLANTED_MISTAKES } from './programs/variants.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { getOrCompute } from '../../src/base/cache.ts'
+import { shellQuote } from '../../src/base/shell-quote.ts'
+import type { TestCluster } from '../../src/features/kv/cli/store-contract/test-cluster.ts'
+import { createStoreRules, runRule } from '../../src/features/kv/cli/store-contract/test-store.ts'
+import { ensureBuilt } from '../harness/built.ts'
+import { setUpContractRuns } from './contract-runs.ts'
+import { CRASH_MESSAGE, PLANTED_MISTAKES } from './programs/variants.ts'
 
 /** A run waits for about half of its time. */
 const CONCURRENT_JOINS = 2

@@ -7,12 +7,12 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
-import { shellQuote } from '../../src/base/shell-quote.js'
+import { shellQuote } from '../../src/base/shell-quote.ts'
 import {
   withCluster,
   type TestCluster,
-} from '../../src/features/kv/cli/store-contract/test-cluster.js'
-import { waitForExit, type CommandResult } from '../harness/live-cluster.js'
+} from '../../src/features/kv/cli/store-contract/test-cluster.ts'
+import { waitForExit, type CommandResult } from '../harness/live-cluster.ts'
 
 export const hasGo = spawnSync('go', ['version']).error === undefined
 

@@ -8,11 +8,11 @@ import { once } from 'node:events'
 import { mkdtempSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { assertDefined } from '../../src/base/assert.js'
-import { ensureBuilt } from '../harness/built.js'
-import { freeBasePort } from '../harness/ports.js'
-import { until } from '../harness/until.js'
-import { hasGo, setUpContractRuns, type ContractRun } from './contract-runs.js'
+import { assertDefined } from '../../src/base/assert.ts'
+import { ensureBuilt } from '../harness/built.ts'
+import { freeBasePort } from '../harness/ports.ts'
+import { until } from '../harness/until.ts'
+import { hasGo, setUpContractRuns, type ContractRun } from './contract-runs.ts'
 
 const testWithGo = hasGo ? test : test.skip
 

@@ -5,11 +5,11 @@
 import { expect, test } from '@jest/globals'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import type { TestCluster } from '../../src/features/kv/cli/store-contract/test-cluster.js'
-import { numberKeys } from '../../src/features/kv/cli/store-contract/test-data.js'
-import { runUnderLoad } from '../../src/features/kv/cli/store-contract/workload.js'
-import { ensureBuilt } from '../harness/built.js'
-import { hasGo, setUpContractRuns } from './contract-runs.js'
+import type { TestCluster } from '../../src/features/kv/cli/store-contract/test-cluster.ts'
+import { numberKeys } from '../../src/features/kv/cli/store-contract/test-data.ts'
+import { runUnderLoad } from '../../src/features/kv/cli/store-contract/workload.ts'
+import { ensureBuilt } from '../harness/built.ts'
+import { hasGo, setUpContractRuns } from './contract-runs.ts'
 
 const testWithGo = hasGo ? test : test.skip
 

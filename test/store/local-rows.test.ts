@@ -1,9 +1,9 @@
 /** How the store library reads a range from the builder's storage. */
 import { expect, jest, test } from '@jest/globals'
-import { LocalRows } from '../../src/store/local-rows.js'
-import { systemRuntime } from '../../src/store/runtime.js'
-import { computeKeyToken, toIntervals, WHOLE_RING } from '../../src/store/token-intervals.js'
-import { MemoryStorage } from './memory-storage.js'
+import { LocalRows } from '../../src/store/local-rows.ts'
+import { systemRuntime } from '../../src/store/runtime.ts'
+import { computeKeyToken, toIntervals, WHOLE_RING } from '../../src/store/token-intervals.ts'
+import { MemoryStorage } from './memory-storage.ts'
 
 const TOKENS = [WHOLE_RING.first, -1n, 0n, 1n, WHOLE_RING.last]
 

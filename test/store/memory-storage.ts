@@ -1,5 +1,5 @@
 /** A `RowStorage` in memory. */
-import type { RowStorage, StoreRow, TokenInterval } from '../../src/store/row-storage.js'
+import type { RowStorage, StoreRow, TokenInterval } from '../../src/store/row-storage.ts'
 
 export class MemoryStorage implements RowStorage {
   private readonly keyspaces = new Map<string, Map<string, StoreRow>>()

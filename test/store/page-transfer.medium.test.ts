@@ -1,15 +1,15 @@
 /** How two stores exchange the rows that one of them lacks. */
 import { expect, test } from '@jest/globals'
-import { Random } from '../../src/base/random.js'
-import { PageTransfer } from '../../src/store/page-transfer.js'
-import { MAX_PAGE_BYTES } from '../../src/store/pages.js'
-import { decodeReply, decodeRequest, encodeMessage } from '../../src/store/peer-messages.js'
-import { RangeTasks } from '../../src/store/range-tasks.js'
-import type { StoreRow } from '../../src/store/row-storage.js'
-import { systemRuntime } from '../../src/store/runtime.js'
-import { Throttle } from '../../src/store/throttle.js'
-import { computeKeyToken, WHOLE_RING } from '../../src/store/token-intervals.js'
-import { createServedStore, PEER } from './served-store.js'
+import { Random } from '../../src/base/random.ts'
+import { PageTransfer } from '../../src/store/page-transfer.ts'
+import { MAX_PAGE_BYTES } from '../../src/store/pages.ts'
+import { decodeReply, decodeRequest, encodeMessage } from '../../src/store/peer-messages.ts'
+import { RangeTasks } from '../../src/store/range-tasks.ts'
+import type { StoreRow } from '../../src/store/row-storage.ts'
+import { systemRuntime } from '../../src/store/runtime.ts'
+import { Throttle } from '../../src/store/throttle.ts'
+import { computeKeyToken, WHOLE_RING } from '../../src/store/token-intervals.ts'
+import { createServedStore, PEER } from './served-store.ts'
 
 const { keyspace } = PEER
 const { signal } = new AbortController()

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ProcessGroup } from '../../src/features/kv/cli/store-contract/process-group.js'
-import { TEST_TIMEOUT_MS, until } from '../harness/until.js'
+import { ProcessGroup } from '../../src/features/kv/cli/store-contract/process-group.ts'
+import { TEST_TIMEOUT_MS, until } from '../harness/until.ts'
 
 const testOnLinux = process.platform === 'linux' ? test : test.skip
 

@@ -1,15 +1,15 @@
 /** A range that moves back to a store while that store deletes it. `go/store/tasks_test.go` does the same. */
 import { expect, test } from '@jest/globals'
 import { setImmediate as nextTick } from 'node:timers/promises'
-import type { DataPlaneTask } from '../../src/client/client.js'
-import { LocalRows } from '../../src/store/local-rows.js'
-import { PageTransfer } from '../../src/store/page-transfer.js'
-import { decodeReply, encodeMessage, type PeerCall } from '../../src/store/peer-messages.js'
-import { RangeTasks } from '../../src/store/range-tasks.js'
-import { Routing, StoreRoutes } from '../../src/store/routing.js'
-import { systemRuntime } from '../../src/store/runtime.js'
-import { computeKeyToken } from '../../src/store/token-intervals.js'
-import { createServedStore, PEER } from './served-store.js'
+import type { DataPlaneTask } from '../../src/client/client.ts'
+import { LocalRows } from '../../src/store/local-rows.ts'
+import { PageTransfer } from '../../src/store/page-transfer.ts'
+import { decodeReply, encodeMessage, type PeerCall } from '../../src/store/peer-messages.ts'
+import { RangeTasks } from '../../src/store/range-tasks.ts'
+import { Routing, StoreRoutes } from '../../src/store/routing.ts'
+import { systemRuntime } from '../../src/store/runtime.ts'
+import { computeKeyToken } from '../../src/store/token-intervals.ts'
+import { createServedStore, PEER } from './served-store.ts'
 
 type TaskOf<Kind> = Extract<DataPlaneTask, { kind: Kind }>
 

@@ -1,11 +1,11 @@
 /** Which rings a store follows. `go/store/ring_binding_test.go` reads the same cases. */
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
-import { ClientError } from '../../src/client/client-error.js'
-import { LocalRows } from '../../src/store/local-rows.js'
-import { RingBinding, type AgentRing } from '../../src/store/ring-binding.js'
-import { systemRuntime } from '../../src/store/runtime.js'
-import { MemoryStorage } from './memory-storage.js'
+import { ClientError } from '../../src/client/client-error.ts'
+import { LocalRows } from '../../src/store/local-rows.ts'
+import { RingBinding, type AgentRing } from '../../src/store/ring-binding.ts'
+import { systemRuntime } from '../../src/store/runtime.ts'
+import { MemoryStorage } from './memory-storage.ts'
 
 /** Each case starts one storage beside several agents in turn. */
 const cases = JSON.parse(readFileSync('go/store/testdata/rings.json', 'utf8')) as {

@@ -1,12 +1,12 @@
 /** The serving side of a store, without an agent. */
-import { LocalRows } from '../../src/store/local-rows.js'
-import { MissedWriteTable } from '../../src/store/missed-writes.js'
-import { decodeRequest, encodeMessage } from '../../src/store/peer-messages.js'
-import { serveRequest } from '../../src/store/replica.js'
-import { Routing, StoreRoutes } from '../../src/store/routing.js'
-import { systemRuntime } from '../../src/store/runtime.js'
-import { Throttle } from '../../src/store/throttle.js'
-import { MemoryStorage } from './memory-storage.js'
+import { LocalRows } from '../../src/store/local-rows.ts'
+import { MissedWriteTable } from '../../src/store/missed-writes.ts'
+import { decodeRequest, encodeMessage } from '../../src/store/peer-messages.ts'
+import { serveRequest } from '../../src/store/replica.ts'
+import { Routing, StoreRoutes } from '../../src/store/routing.ts'
+import { systemRuntime } from '../../src/store/runtime.ts'
+import { Throttle } from '../../src/store/throttle.ts'
+import { MemoryStorage } from './memory-storage.ts'
 
 /** The header of the requests that such a store accepts. */
 export const PEER = { to: 'peer', epoch: 1, keyspace: 'shop@1' }

@@ -1,9 +1,9 @@
 /** The library's direct check of a storage, which `murmur contract` runs as its rule `storage`. */
 import { expect, test } from '@jest/globals'
-import type { StoreRow } from '../../src/store/row-storage.js'
-import { checkStorage } from '../../src/store/storage-check.js'
-import { MemoryStorage } from './memory-storage.js'
-import { STORAGE_MISTAKES } from './programs/variants.js'
+import type { StoreRow } from '../../src/store/row-storage.ts'
+import { checkStorage } from '../../src/store/storage-check.ts'
+import { MemoryStorage } from './memory-storage.ts'
+import { STORAGE_MISTAKES } from './programs/variants.ts'
 
 test('the check passes a correct storage, and leaves no rows in it', async () => {
   const storage = new MemoryStorage()

@@ -1,9 +1,9 @@
 /** The library's direct check of a transport, which `murmur contract` runs as its rule `transport`. */
 import { expect, test } from '@jest/globals'
 import { setImmediate as nextTick } from 'node:timers/promises'
-import { ReplicatedStore } from '../../src/store/replicated-store.js'
-import { checkTransport } from '../../src/store/transport-check.js'
-import { MemoryStorage } from './memory-storage.js'
+import { ReplicatedStore } from '../../src/store/replicated-store.ts'
+import { checkTransport } from '../../src/store/transport-check.ts'
+import { MemoryStorage } from './memory-storage.ts'
 
 type Send = (message: string) => Promise<string>
 

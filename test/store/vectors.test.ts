@@ -1,10 +1,10 @@
 /** The vectors that the Go library is tested against too, so that the two stay the same. */
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
-import { getEncodedBytes } from '../../src/store/pages.js'
-import { decodeReply } from '../../src/store/peer-messages.js'
-import { computeKeyToken, toIntervals } from '../../src/store/token-intervals.js'
-import { createServedStore, PEER } from './served-store.js'
+import { getEncodedBytes } from '../../src/store/pages.ts'
+import { decodeReply } from '../../src/store/peer-messages.ts'
+import { computeKeyToken, toIntervals } from '../../src/store/token-intervals.ts'
+import { createServedStore, PEER } from './served-store.ts'
 
 const vectors = JSON.parse(readFileSync('go/store/testdata/vectors.json', 'utf8')) as {
   tokens: { key: string; token: string }[]

@@ -9,8 +9,8 @@ import { relative, resolve } from 'node:path'
 import { Worker } from 'node:worker_threads'
 import ts from 'typescript'
 import { preserveImportMeta } from '../../scripts/jest/bundle.mjs'
-import { ASSEMBLIES } from './assemblies.js'
-import { addSwitches, applyRemoval, listRemovals, type Removal } from './removals.js'
+import { ASSEMBLIES } from './assemblies.ts'
+import { addSwitches, applyRemoval, listRemovals, type Removal } from './removals.ts'
 
 const THREAD = resolve('test/wiring/test-thread.ts')
 /** Inside node_modules, so that the bundle can resolve packages. */

@@ -1,12 +1,12 @@
 /** Chapter 11.1: runs the reader's design for each workload on the modules of later chapters. */
-import type { Millis } from '../../../src/base/machine.js'
-import { chapterOf, type Check } from '../chapter.js'
-import { firstRing } from '../given/agreed.js'
-import { clusterOf, type Cluster } from '../given/cluster.js'
-import type * as solution from '../solution/choices.js'
-import { Replica } from '../solution/replica.js'
-import { replicasOf, ringOf, tokenOf } from '../solution/ring.js'
-import { Rows } from '../solution/rows.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { chapterOf, type Check } from '../chapter.ts'
+import { firstRing } from '../given/agreed.ts'
+import { clusterOf, type Cluster } from '../given/cluster.ts'
+import type * as solution from '../solution/choices.ts'
+import { Replica } from '../solution/replica.ts'
+import { replicasOf, ringOf, tokenOf } from '../solution/ring.ts'
+import { Rows } from '../solution/rows.ts'
 
 type Design = solution.Design
 type Writes = Design['writes']

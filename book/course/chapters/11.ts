@@ -1,16 +1,16 @@
 /** Chapter 11: measures three designs against the reader's six objectives. */
-import type * as solution from '../solution/slos.js'
-import { chapterOf, type Check, type Subject } from '../chapter.js'
-import { clusterOf, type Cluster, type MakeCluster } from '../given/cluster.js'
-import { shipped } from '../given/shipped.js'
-import { Heartbeat } from '../solution/heartbeat.js'
-import { Swim } from '../solution/swim.js'
-import { allocateTokensForAll } from '../../../src/ring/allocate.js'
-import { getImbalance } from '../../../src/ring/imbalance.js'
-import { getPlacement } from '../../../src/ring/placement.js'
-import { simpleStrategy } from '../../../src/ring/replication.js'
-import { Ring } from '../../../src/ring/ring.js'
-import { tokenOf } from '../../../src/ring/token.js'
+import type * as solution from '../solution/slos.ts'
+import { chapterOf, type Check, type Subject } from '../chapter.ts'
+import { clusterOf, type Cluster, type MakeCluster } from '../given/cluster.ts'
+import { shipped } from '../given/shipped.ts'
+import { Heartbeat } from '../solution/heartbeat.ts'
+import { Swim } from '../solution/swim.ts'
+import { allocateTokensForAll } from '../../../src/ring/allocate.ts'
+import { getImbalance } from '../../../src/ring/imbalance.ts'
+import { getPlacement } from '../../../src/ring/placement.ts'
+import { simpleStrategy } from '../../../src/ring/replication.ts'
+import { Ring } from '../../../src/ring/ring.ts'
+import { tokenOf } from '../../../src/ring/token.ts'
 
 type Name = keyof solution.Slos
 

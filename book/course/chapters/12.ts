@@ -1,10 +1,10 @@
 /** Chapter 12: all-to-all heartbeats, which suffice for a small cluster on a reliable network. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { Random } from '../../../src/base/random.js'
-import type * as solution from '../solution/heartbeat.js'
-import { chapterOf } from '../chapter.js'
-import type { Part, Start } from '../given/node.js'
-import { agreesWithItself, falseAlarms, findsDeath, price, returns } from '../liveness.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { Random } from '../../../src/base/random.ts'
+import type * as solution from '../solution/heartbeat.ts'
+import { chapterOf } from '../chapter.ts'
+import type { Part, Start } from '../given/node.ts'
+import { agreesWithItself, falseAlarms, findsDeath, price, returns } from '../liveness.ts'
 
 export const chapter = chapterOf<typeof solution>({
   number: 12,

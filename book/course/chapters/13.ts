@@ -1,19 +1,19 @@
 /** Chapter 13: the contract of a write-ahead log, the admin API, and the design of a remote call. */
 import * as v from 'valibot'
-import type * as solution from '../solution/interfaces.js'
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
+import type * as solution from '../solution/interfaces.ts'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
 import {
   respondsHonestly,
   storesEachAppend,
   survivesLostReply,
   survivesLostRequest,
-} from '../appends.js'
-import { chapterOf, type Check, type Draft, type Verdict } from '../chapter.js'
-import { keepsContract } from '../contract.js'
-import type { Cluster } from '../given/cluster.js'
-import { StorageError } from '../given/log.js'
-import type { NodeEvent } from '../given/node.js'
-import { answerOf } from '../waiting.js'
+} from '../appends.ts'
+import { chapterOf, type Check, type Draft, type Verdict } from '../chapter.ts'
+import { keepsContract } from '../contract.ts'
+import type { Cluster } from '../given/cluster.ts'
+import { StorageError } from '../given/log.ts'
+import type { NodeEvent } from '../given/node.ts'
+import { answerOf } from '../waiting.ts'
 
 /** More records than any contract test reads. */
 const MAX_RECORDS_READ = 10_000

@@ -1,8 +1,8 @@
 /** Chapter 14: updates arrive late, twice and in any order, and all tables must converge. */
-import type * as solution from '../solution/precedence.js'
-import { chapterOf, type Check, type Subject, type Verdict } from '../chapter.js'
-import { Random } from '../../../src/base/random.js'
-import { supersedes as referenceSupersedes } from '../../../src/gossip/precedence.js'
+import type * as solution from '../solution/precedence.ts'
+import { chapterOf, type Check, type Subject, type Verdict } from '../chapter.ts'
+import { Random } from '../../../src/base/random.ts'
+import { supersedes as referenceSupersedes } from '../../../src/gossip/precedence.ts'
 
 type Rumor = solution.Rumor
 type Table = solution.Table

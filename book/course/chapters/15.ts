@@ -1,20 +1,20 @@
 /** Chapter 15: checks quorum intersection exhaustively for the reader's stages of a range move. */
-import { assertDefined } from '../../../src/base/assert.js'
-import { getReplicaPlan } from '../../../src/cluster/plan/replica-plan.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { getReplicaPlan } from '../../../src/cluster/plan/replica-plan.ts'
 import {
   createChangeRequest,
   type JoiningNode,
   type RingChange,
-} from '../../../src/cluster/change-request.js'
-import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
-import { computePlan } from '../../../src/cluster/plan/plan.js'
-import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
-import { encodeRecord, type EncodedRecord } from '../../../src/cluster/record/record-codec.js'
-import { getKeyspaceLabel } from '../../../src/cluster/record/record.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { chapterOf, type Check } from '../chapter.js'
-import type * as solution from '../solution/stages.js'
-import { isWritten as byMajorities } from '../solution/stages.js'
+} from '../../../src/cluster/change-request.ts'
+import { createFirstRecord } from '../../../src/cluster/plan/first-record.ts'
+import { computePlan } from '../../../src/cluster/plan/plan.ts'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
+import { encodeRecord, type EncodedRecord } from '../../../src/cluster/record/record-codec.ts'
+import { getKeyspaceLabel } from '../../../src/cluster/record/record.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import { chapterOf, type Check } from '../chapter.ts'
+import type * as solution from '../solution/stages.ts'
+import { isWritten as byMajorities } from '../solution/stages.ts'
 
 type Table = Pick<typeof solution, 'stages' | 'isWritten'>
 

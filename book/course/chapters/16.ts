@@ -1,11 +1,11 @@
 /** Chapter 16: the reader's checker must pass a correct Paxos, and detect three planted bugs. */
-import type * as solution from '../solution/checker.js'
-import { chapterOf, type Check } from '../chapter.js'
-import { clusterOf, type Cluster, type MakeCluster } from '../given/cluster.js'
-import type { Part, Start } from '../given/node.js'
-import { acceptorRestart, randomFaults } from '../rings.js'
-import { Ballot } from '../solution/ballot.js'
-import { checkRings as truth } from '../solution/checker.js'
+import type * as solution from '../solution/checker.ts'
+import { chapterOf, type Check } from '../chapter.ts'
+import { clusterOf, type Cluster, type MakeCluster } from '../given/cluster.ts'
+import type { Part, Start } from '../given/node.ts'
+import { acceptorRestart, randomFaults } from '../rings.ts'
+import { Ballot } from '../solution/ballot.ts'
+import { checkRings as truth } from '../solution/checker.ts'
 
 const CORRECT_RUNS = { stories: 40, long: 8 }
 /** The most runs to try in order to find VIOLATIONS runs that violate the invariant. */

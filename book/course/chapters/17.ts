@@ -1,11 +1,11 @@
 /** Chapter 17: rumors spread node metadata, and anti-entropy delivers what they missed. */
-import type { Millis } from '../../../src/base/machine.js'
-import type * as solution from '../solution/facts.js'
-import { chapterOf, type Check, type Draft } from '../chapter.js'
-import type { Cluster } from '../given/cluster.js'
-import type { Start } from '../given/node.js'
-import { repeatIfUnlucky } from '../luck.js'
-import { hashOf } from '../solution/facts.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type * as solution from '../solution/facts.ts'
+import { chapterOf, type Check, type Draft } from '../chapter.ts'
+import type { Cluster } from '../given/cluster.ts'
+import type { Start } from '../given/node.ts'
+import { repeatIfUnlucky } from '../luck.ts'
+import { hashOf } from '../solution/facts.ts'
 
 const ROUND = 1000
 

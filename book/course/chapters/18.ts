@@ -1,10 +1,10 @@
 /** Chapter 18: SWIM, which passes the two checks that heartbeats fail in chapter 12. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import type * as solution from '../solution/swim.js'
-import { chapterOf, type Check, type Draft, type Planted } from '../chapter.js'
-import type { Part, Start } from '../given/node.js'
-import { agreesWithItself, falseAlarms, findsDeath, price, returns } from '../liveness.js'
-import { Heartbeat } from '../solution/heartbeat.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import type * as solution from '../solution/swim.ts'
+import { chapterOf, type Check, type Draft, type Planted } from '../chapter.ts'
+import type { Part, Start } from '../given/node.ts'
+import { agreesWithItself, falseAlarms, findsDeath, price, returns } from '../liveness.ts'
+import { Heartbeat } from '../solution/heartbeat.ts'
 
 const healsPartition: Check = {
   promise: 'a partition of 20 s heals within 30 s',

@@ -1,16 +1,16 @@
 /** Chapter 19: phi accrual and local health around the SWIM detector of chapter 18. */
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
-import { Random } from '../../../src/base/random.js'
-import type * as solution from '../solution/health.js'
-import { chapterOf, type Check, type Planted } from '../chapter.js'
-import { SilentHealth } from '../drafts/health.js'
-import type { Cluster, MakeCluster } from '../given/cluster.js'
-import { Part } from '../given/node.js'
-import { falseAlarms, findsDeath, price, returns } from '../liveness.js'
-import { repeatIfUnlucky, type Attempt } from '../luck.js'
-import { askPhi, measureDetection, measurePauses, pauseRepeatedly, runPauses } from '../pauses.js'
-import { PAUSING, STEADY } from '../pauses.js'
-import { Swim } from '../solution/swim.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
+import { Random } from '../../../src/base/random.ts'
+import type * as solution from '../solution/health.ts'
+import { chapterOf, type Check, type Planted } from '../chapter.ts'
+import { SilentHealth } from '../drafts/health.ts'
+import type { Cluster, MakeCluster } from '../given/cluster.ts'
+import { Part } from '../given/node.ts'
+import { falseAlarms, findsDeath, price, returns } from '../liveness.ts'
+import { repeatIfUnlucky, type Attempt } from '../luck.ts'
+import { askPhi, measureDetection, measurePauses, pauseRepeatedly, runPauses } from '../pauses.ts'
+import { PAUSING, STEADY } from '../pauses.ts'
+import { Swim } from '../solution/swim.ts'
 
 /** A late detection may be bad luck, because the first probe of a crashed node comes at a random time. */
 function judgeDetection(time: Millis): Attempt {

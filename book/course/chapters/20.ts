@@ -1,9 +1,9 @@
 /** Chapter 20: seeds, generations, and tombstones for members that left. */
-import type * as solution from '../solution/members.js'
-import { chapterOf, type Check } from '../chapter.js'
-import type { Cluster } from '../given/cluster.js'
-import type { NodeEvent } from '../given/node.js'
-import { Facts } from '../solution/facts.js'
+import type * as solution from '../solution/members.ts'
+import { chapterOf, type Check } from '../chapter.ts'
+import type { Cluster } from '../given/cluster.ts'
+import type { NodeEvent } from '../given/node.ts'
+import { Facts } from '../solution/facts.ts'
 
 const SEEDS = { seeds: 2 }
 

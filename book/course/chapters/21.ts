@@ -1,12 +1,12 @@
 /** Chapter 21: the properties of a placement. Any rule that has them passes, not only Cassandra's. */
-import type * as solution from '../solution/ring.js'
-import { chapterOf, type Check, type Subject } from '../chapter.js'
-import { Mistake } from '../given/cluster.js'
-import { Random } from '../../../src/base/random.js'
-import { Placement } from '../../../src/ring/placement.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { Ring } from '../../../src/ring/ring.js'
-import type { Token } from '../../../src/ring/token.js'
+import type * as solution from '../solution/ring.ts'
+import { chapterOf, type Check, type Subject } from '../chapter.ts'
+import { Mistake } from '../given/cluster.ts'
+import { Random } from '../../../src/base/random.ts'
+import { Placement } from '../../../src/ring/placement.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import { Ring } from '../../../src/ring/ring.ts'
+import type { Token } from '../../../src/ring/token.ts'
 
 const KEYS = 10_000
 const TOPOLOGIES = 50

@@ -1,9 +1,9 @@
 /** Chapter 22.1: scenarios that try to make the logs of three Raft nodes diverge. */
-import type { Millis } from '../../../src/base/machine.js'
-import { Random } from '../../../src/base/random.js'
-import { chapterOf, type Check, type Subject, type Verdict } from '../chapter.js'
-import type { Cluster, ClusterOptions } from '../given/cluster.js'
-import type * as solution from '../solution/replica.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { Random } from '../../../src/base/random.ts'
+import { chapterOf, type Check, type Subject, type Verdict } from '../chapter.ts'
+import type { Cluster, ClusterOptions } from '../given/cluster.ts'
+import type * as solution from '../solution/replica.ts'
 
 /** A constant delay lets a scenario cut a link between two particular messages. */
 const STEADY = { delay: { kind: 'uniform', from: 10, to: 10 } } as const

@@ -1,10 +1,10 @@
 /** Checks for chapter 23.1: the planner applies each request once, and is deterministic. */
-import { Random } from '../../../src/base/random.js'
-import { getImbalance } from '../../../src/ring/imbalance.js'
-import { getPlacement, type Placement } from '../../../src/ring/placement.js'
-import { simpleStrategy } from '../../../src/ring/replication.js'
-import { computeTransfers, totalTransferFraction } from '../../../src/ring/transfer.js'
-import { chapterOf, type Check, type Subject } from '../chapter.js'
+import { Random } from '../../../src/base/random.ts'
+import { getImbalance } from '../../../src/ring/imbalance.ts'
+import { getPlacement, type Placement } from '../../../src/ring/placement.ts'
+import { simpleStrategy } from '../../../src/ring/replication.ts'
+import { computeTransfers, totalTransferFraction } from '../../../src/ring/transfer.ts'
+import { chapterOf, type Check, type Subject } from '../chapter.ts'
 import {
   assignTokens,
   firstRing,
@@ -12,11 +12,11 @@ import {
   type Ring,
   type ChangeRequest,
   type ChangeRequests,
-} from '../given/agreed.js'
-import { Mistake } from '../given/cluster.js'
-import * as balance from '../solution/balance.js'
-import type * as solution from '../solution/plan.js'
-import { shippedRing } from './21.js'
+} from '../given/agreed.ts'
+import { Mistake } from '../given/cluster.ts'
+import * as balance from '../solution/balance.ts'
+import type * as solution from '../solution/plan.ts'
+import { shippedRing } from './21.ts'
 
 const CASE_COUNT = 30
 

@@ -1,10 +1,10 @@
 /** Checks for chapter 23: Paxos chooses at most one ring per epoch, and needs only a majority. */
-import type * as solution from '../solution/ballot.js'
-import { chapterOf, type Check, type Planted } from '../chapter.js'
-import { ringAt } from '../given/agreed.js'
-import type { Cluster, MakeCluster } from '../given/cluster.js'
-import type { Part, Start } from '../given/node.js'
-import { namesIn } from '../given/ring.js'
+import type * as solution from '../solution/ballot.ts'
+import { chapterOf, type Check, type Planted } from '../chapter.ts'
+import { ringAt } from '../given/agreed.ts'
+import type { Cluster, MakeCluster } from '../given/cluster.ts'
+import type { Part, Start } from '../given/node.ts'
+import { namesIn } from '../given/ring.ts'
 import {
   late,
   race,
@@ -12,8 +12,8 @@ import {
   acceptorRestart,
   randomFaults,
   twoAccepted,
-} from '../rings.js'
-import { checkRings } from '../solution/checker.js'
+} from '../rings.ts'
+import { checkRings } from '../solution/checker.ts'
 
 type Scenario = (cluster: MakeCluster, seed: number) => Cluster
 type Received = Parameters<Part['receive']>

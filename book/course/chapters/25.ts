@@ -1,12 +1,12 @@
 /** Checks for chapter 25: quorum reads and writes, timestamps, and the epoch check. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import type * as solution from '../solution/rows.js'
-import type * as stagesModule from '../solution/stages.js'
-import { chapterOf, type Check, type Draft, type Subject } from '../chapter.js'
-import { Clients } from '../clients.js'
-import type { Cluster } from '../given/cluster.js'
-import { isNewer, type Row } from '../given/row.js'
-import { feedRing, RingFeed } from '../ring-feed.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import type * as solution from '../solution/rows.ts'
+import type * as stagesModule from '../solution/stages.ts'
+import { chapterOf, type Check, type Draft, type Subject } from '../chapter.ts'
+import { Clients } from '../clients.ts'
+import type { Cluster } from '../given/cluster.ts'
+import { isNewer, type Row } from '../given/row.ts'
+import { feedRing, RingFeed } from '../ring-feed.ts'
 
 /** Submits a request and runs until it ends. Returns the value read, `acked` or `failed`. */
 function perform(nodes: Cluster, by: string, operation: string, ...words: string[]): string {

@@ -1,10 +1,10 @@
 /** Checks for chapter 26: new replicas stream every acknowledged row, and nothing else. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import type * as solution from '../solution/streaming.js'
-import type { Rows } from '../solution/rows.js'
-import { chapterOf, type Check, type Verdict } from '../chapter.js'
-import { Clients, requestChange } from '../clients.js'
-import type { Cluster, ClusterOptions, MakeCluster } from '../given/cluster.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import type * as solution from '../solution/streaming.ts'
+import type { Rows } from '../solution/rows.ts'
+import { chapterOf, type Check, type Verdict } from '../chapter.ts'
+import { Clients, requestChange } from '../clients.ts'
+import type { Cluster, ClusterOptions, MakeCluster } from '../given/cluster.ts'
 
 const OLD_MEMBERS = ['n1', 'n2', 'n3']
 const NEW_MEMBERS = ['n4', 'n5', 'n6']

@@ -1,12 +1,12 @@
 /** Checks for chapter 27: a staged move loses no write and causes no stale read. */
-import type * as solution from '../solution/moving.js'
-import type { Ring } from '../given/agreed.js'
-import type { Ballot } from '../solution/ballot.js'
-import type { Joining } from '../solution/joining.js'
-import { chapterOf, type Check, type Verdict } from '../chapter.js'
-import { Clients, requestChange } from '../clients.js'
-import type { Cluster } from '../given/cluster.js'
-import { namesIn, stageIn } from '../given/ring.js'
+import type * as solution from '../solution/moving.ts'
+import type { Ring } from '../given/agreed.ts'
+import type { Ballot } from '../solution/ballot.ts'
+import type { Joining } from '../solution/joining.ts'
+import { chapterOf, type Check, type Verdict } from '../chapter.ts'
+import { Clients, requestChange } from '../clients.ts'
+import type { Cluster } from '../given/cluster.ts'
+import { namesIn, stageIn } from '../given/ring.ts'
 
 /** Returns the encoded ring with the highest epoch that any node has adopted. */
 function getLatestRing({ told }: Cluster): string {

@@ -1,11 +1,11 @@
 /** Checks for chapter 28: a replica that was down converges with the others, at a small cost. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import type * as solution from '../solution/repair.js'
-import type { Rows } from '../solution/rows.js'
-import { chapterOf, type Check, type Draft, type Verdict } from '../chapter.js'
-import { CompareOneHash, SendAllRows, SendSharedRows } from '../drafts/repair.js'
-import type { Cluster, MakeCluster } from '../given/cluster.js'
-import { packed, type Row } from '../given/row.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import type * as solution from '../solution/repair.ts'
+import type { Rows } from '../solution/rows.ts'
+import { chapterOf, type Check, type Draft, type Verdict } from '../chapter.ts'
+import { CompareOneHash, SendAllRows, SendSharedRows } from '../drafts/repair.ts'
+import type { Cluster, MakeCluster } from '../given/cluster.ts'
+import { packed, type Row } from '../given/row.ts'
 
 /** Longer than a request lives, so that no retry of a write reaches the restarted replica. */
 const DOWNTIME_MS = 10_000

@@ -1,9 +1,9 @@
 /** Checks for chapter 29.1: fencing tokens prevent lost updates by a leader that was paused. */
-import type { Millis } from '../../../src/base/machine.js'
-import { Random } from '../../../src/base/random.js'
-import { chapterOf, type Check, type Subject } from '../chapter.js'
-import type * as solution from '../solution/shard.js'
-import { findLeader, OUTAGE_MS, NODE_COUNT } from './29.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { Random } from '../../../src/base/random.ts'
+import { chapterOf, type Check, type Subject } from '../chapter.ts'
+import type * as solution from '../solution/shard.ts'
+import { findLeader, OUTAGE_MS, NODE_COUNT } from './29.ts'
 
 const STEP_MS = 20
 const PAUSE_COUNT = 5

@@ -1,12 +1,12 @@
 /** Checks for chapter 29: at most one leader at a time, each with a higher fencing token. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { Random } from '../../../src/base/random.js'
-import type * as solution from '../solution/lease.js'
-import { chapterOf, type Check, type Draft, type Verdict } from '../chapter.js'
-import type { Cluster, MakeCluster } from '../given/cluster.js'
-import type { Start } from '../given/node.js'
-import { feedRing, RingFeed } from '../ring-feed.js'
-import type * as rowsModule from '../solution/rows.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { Random } from '../../../src/base/random.ts'
+import type * as solution from '../solution/lease.ts'
+import { chapterOf, type Check, type Draft, type Verdict } from '../chapter.ts'
+import type { Cluster, MakeCluster } from '../given/cluster.ts'
+import type { Start } from '../given/node.ts'
+import { feedRing, RingFeed } from '../ring-feed.ts'
+import type * as rowsModule from '../solution/rows.ts'
 
 type Rows = rowsModule.Rows
 

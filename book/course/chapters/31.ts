@@ -1,13 +1,13 @@
 /** Checks for chapter 31: small and large clusters recover from the loss of a member. */
-import type { Millis } from '../../../src/base/machine.js'
-import type * as solution from '../solution/recovery.js'
-import type { Rows } from '../solution/rows.js'
-import { chapterOf, type Check, type Draft, type Verdict } from '../chapter.js'
-import { Clients, requestChange } from '../clients.js'
-import { AlwaysRejoin, RejoinUnlessLeft } from '../drafts/recovery.js'
-import { RemoveAfterTimeout, RemoveAtOnce } from '../drafts/recovery.js'
-import type { Cluster, MakeCluster } from '../given/cluster.js'
-import { namesIn } from '../given/ring.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type * as solution from '../solution/recovery.ts'
+import type { Rows } from '../solution/rows.ts'
+import { chapterOf, type Check, type Draft, type Verdict } from '../chapter.ts'
+import { Clients, requestChange } from '../clients.ts'
+import { AlwaysRejoin, RejoinUnlessLeft } from '../drafts/recovery.ts'
+import { RemoveAfterTimeout, RemoveAtOnce } from '../drafts/recovery.ts'
+import type { Cluster, MakeCluster } from '../given/cluster.ts'
+import { namesIn } from '../given/ring.ts'
 
 /** Counts the members that know a ring of exactly these members, and when the last learned it. */
 function countNodesWithRing(

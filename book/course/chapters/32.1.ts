@@ -1,9 +1,9 @@
 /** Checks for chapter 32.1. The reader designs the messages, so no check parses one. */
-import type { Millis } from '../../../src/base/machine.js'
-import { chapterOf, type Check, type Subject } from '../chapter.js'
-import type { Cluster, ClusterOptions } from '../given/cluster.js'
-import type { Outcome } from '../given/node.js'
-import type * as solution from '../solution/orders.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { chapterOf, type Check, type Subject } from '../chapter.ts'
+import type { Cluster, ClusterOptions } from '../given/cluster.ts'
+import type { Outcome } from '../given/node.ts'
+import type * as solution from '../solution/orders.ts'
 
 /** Starts n1 as the server with the given stock, and the other nodes as clients. */
 function startShop(

@@ -1,16 +1,16 @@
 /** Checks for chapter 32.2: conditional puts, watches, and a client that routes by the ring. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { chapterOf, type Check, type Subject, type Verdict } from '../chapter.js'
-import { firstRing, type Ring } from '../given/agreed.js'
-import type { Cluster, ClusterOptions } from '../given/cluster.js'
-import type { Change, Put } from '../given/config.js'
-import { Gateway } from '../given/gateway.js'
-import type { Parts } from '../given/node.js'
-import { feedRing, RingFeed } from '../ring-feed.js'
-import type * as solution from '../solution/config.js'
-import type * as replicaModule from '../solution/replica.js'
-import type * as ringModule from '../solution/ring.js'
-import type * as rowsModule from '../solution/rows.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { chapterOf, type Check, type Subject, type Verdict } from '../chapter.ts'
+import { firstRing, type Ring } from '../given/agreed.ts'
+import type { Cluster, ClusterOptions } from '../given/cluster.ts'
+import type { Change, Put } from '../given/config.ts'
+import { Gateway } from '../given/gateway.ts'
+import type { Parts } from '../given/node.ts'
+import { feedRing, RingFeed } from '../ring-feed.ts'
+import type * as solution from '../solution/config.ts'
+import type * as replicaModule from '../solution/replica.ts'
+import type * as ringModule from '../solution/ring.ts'
+import type * as rowsModule from '../solution/rows.ts'
 
 const CONFIG_SERVERS = ['n1', 'n2', 'n3']
 export const CONFIG_CLIENTS = ['n4', 'n5', 'n6']

@@ -1,11 +1,11 @@
 /** Checks for chapter 32: admin requests that are repeated, delayed, previewsChange or invalid. */
-import { NEVER } from '../../../src/base/machine.js'
-import { rejection, type AdminRequest, type Rejection, type NodeStatus } from '../given/change.js'
-import type { Cluster } from '../given/cluster.js'
-import type { Ring } from '../given/agreed.js'
-import type { Rows } from '../solution/rows.js'
-import * as solution from '../solution/changes.js'
-import { chapterOf, type Check } from '../chapter.js'
+import { NEVER } from '../../../src/base/machine.ts'
+import { rejection, type AdminRequest, type Rejection, type NodeStatus } from '../given/change.ts'
+import type { Cluster } from '../given/cluster.ts'
+import type { Ring } from '../given/agreed.ts'
+import type { Rows } from '../solution/rows.ts'
+import * as solution from '../solution/changes.ts'
+import { chapterOf, type Check } from '../chapter.ts'
 
 type AdminResponse = Partial<NodeStatus & Rejection>
 /** A request that names a node instead of giving its address, and may have any other field. */

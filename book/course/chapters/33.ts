@@ -1,12 +1,12 @@
 /** Checks for chapter 33: a rolling upgrade under load, with feature levels and a canary. */
-import type { Millis } from '../../../src/base/machine.js'
-import { chapterOf, type Check, type Verdict } from '../chapter.js'
-import { Clients } from '../clients.js'
-import type { Cluster, MakeCluster } from '../given/cluster.js'
-import type { Metrics, UpgradeAction, ObservedNode } from '../given/metrics.js'
-import type { Start } from '../given/node.js'
-import type { Rows } from '../solution/rows.js'
-import type * as solution from '../solution/upgrade.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { chapterOf, type Check, type Verdict } from '../chapter.ts'
+import { Clients } from '../clients.ts'
+import type { Cluster, MakeCluster } from '../given/cluster.ts'
+import type { Metrics, UpgradeAction, ObservedNode } from '../given/metrics.ts'
+import type { Start } from '../given/node.ts'
+import type { Rows } from '../solution/rows.ts'
+import type * as solution from '../solution/upgrade.ts'
 
 const NAMES = ['n1', 'n2', 'n3', 'n4', 'n5']
 /** Slow enough that requests are in flight when a node stops. */

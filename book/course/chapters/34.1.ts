@@ -1,11 +1,11 @@
 /** Checks for chapter 34.1: alert rules, applied to per-minute measurements of a cluster. */
-import type { Millis } from '../../../src/base/machine.js'
-import type { Disturbance } from '../../../simulations/engine/disturbance.js'
-import { chapterOf, type Check } from '../chapter.js'
-import type { Cluster, MakeCluster } from '../given/cluster.js'
-import type { Minute } from '../given/minute.js'
-import type * as solution from '../solution/alerts.js'
-import type { Slos } from '../solution/slos.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { Disturbance } from '../../../simulations/engine/disturbance.ts'
+import { chapterOf, type Check } from '../chapter.ts'
+import type { Cluster, MakeCluster } from '../given/cluster.ts'
+import type { Minute } from '../given/minute.ts'
+import type * as solution from '../solution/alerts.ts'
+import type { Slos } from '../solution/slos.ts'
 
 const MINUTE_MS: Millis = 60_000
 const WRITES = 120

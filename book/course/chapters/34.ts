@@ -1,17 +1,17 @@
 /** Checks for chapter 34: the reader's function diagnoses injected faults from counters alone. */
-import type { Millis } from '../../../src/base/machine.js'
-import { Random } from '../../../src/base/random.js'
-import type { Disturbance } from '../../../simulations/engine/disturbance.js'
-import type * as solution from '../solution/doctor.js'
-import { chapterOf, type Check, type Draft } from '../chapter.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { Random } from '../../../src/base/random.ts'
+import type { Disturbance } from '../../../simulations/engine/disturbance.ts'
+import type * as solution from '../solution/doctor.ts'
+import { chapterOf, type Check, type Draft } from '../chapter.ts'
 import {
   blameFirstDeadLink,
   blameFirstLossyLink,
   blameUnheardNode,
   withLinksOnly,
-} from '../drafts/doctor.js'
-import type { Cluster, MakeCluster } from '../given/cluster.js'
-import type { Report } from '../given/counters.js'
+} from '../drafts/doctor.ts'
+import type { Cluster, MakeCluster } from '../given/cluster.ts'
+import type { Report } from '../given/counters.ts'
 
 type Cause = solution.Cause
 /** The faults for the first one or two of these nodes. They are injected again at every step. */

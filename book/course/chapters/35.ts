@@ -1,13 +1,13 @@
 /** Checks for chapter 35: the reader's test finds each planted bug, and accuses no correct node. */
-import { chapterOf, type AnyCheck, type Check, type Draft, type Verdict } from '../chapter.js'
-import { withFaultKinds } from '../drafts/faults.js'
-import type { History } from '../given/scenario.js'
-import { shipped } from '../given/shipped.js'
-import { BUGS, buildTarget, type BugName, type Target } from '../hunt/bugs.js'
-import { EXAMPLES } from '../hunt/examples.js'
-import { drawSteps, getTest, runSeed, shrinkRun, type Run, type Test } from '../hunt/search.js'
-import { MAX_STORY_STEPS } from '../hunt/story.js'
-import type * as solution from '../solution/faults.js'
+import { chapterOf, type AnyCheck, type Check, type Draft, type Verdict } from '../chapter.ts'
+import { withFaultKinds } from '../drafts/faults.ts'
+import type { History } from '../given/scenario.ts'
+import { shipped } from '../given/shipped.ts'
+import { BUGS, buildTarget, type BugName, type Target } from '../hunt/bugs.ts'
+import { EXAMPLES } from '../hunt/examples.ts'
+import { drawSteps, getTest, runSeed, shrinkRun, type Run, type Test } from '../hunt/search.ts'
+import { MAX_STORY_STEPS } from '../hunt/story.ts'
+import type * as solution from '../solution/faults.ts'
 
 /** The budget for one bug. A test that finds it with every third seed misses it less than once in 10^6 times. */
 const SEEDS = 50

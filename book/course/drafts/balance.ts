@@ -1,7 +1,7 @@
 /** The versions of `balance.ts` that chapter 22 has the reader write and then repair. */
-import { listBoundaries, listRanges, RING_SIZE, type Boundary } from '../boundaries.js'
-import type * as solution from '../solution/balance.js'
-import type { Member, Token } from '../solution/ring.js'
+import { listBoundaries, listRanges, RING_SIZE, type Boundary } from '../boundaries.ts'
+import type * as solution from '../solution/balance.ts'
+import type { Member, Token } from '../solution/ring.ts'
 
 type Balance = typeof solution
 

@@ -1,6 +1,6 @@
 /** The versions of `doctor.ts` that chapter 34 has the reader write and then repair. */
-import type { Report } from '../given/counters.js'
-import type * as solution from '../solution/doctor.js'
+import type { Report } from '../given/counters.ts'
+import type * as solution from '../solution/doctor.ts'
 
 type Diagnose = typeof solution.diagnose
 

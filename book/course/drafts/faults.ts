@@ -1,12 +1,12 @@
 /** The scenario of chapter 35 as it is after each step. */
-import type { Test } from '../hunt/search.js'
+import type { Test } from '../hunt/search.ts'
 import {
   drawClients,
   drawCrashes,
   drawPartitions,
   drawPowerCut,
   drawRingChanges,
-} from '../solution/faults.js'
+} from '../solution/faults.ts'
 
 const LAYERS = [drawClients, drawCrashes, drawPartitions, drawRingChanges, drawPowerCut]
 

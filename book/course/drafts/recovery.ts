@@ -1,8 +1,8 @@
 /** The versions of `recovery.ts` that chapter 31 has the reader write and then repair. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { changeRequestFrom } from '../given/agreed.js'
-import type { NodeEvent } from '../given/node.js'
-import { Recovery } from '../skeleton/recovery.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { changeRequestFrom } from '../given/agreed.ts'
+import type { NodeEvent } from '../given/node.ts'
+import { Recovery } from '../skeleton/recovery.ts'
 
 /** Requests the removal of each node that its failure detector considers down. */
 export class RemoveAtOnce extends Recovery {

@@ -1,8 +1,8 @@
 /** The versions of `repair.ts` that chapter 28 has the reader write and then repair. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { packed, unpacked, type Row } from '../given/row.js'
-import { Repair } from '../skeleton/repair.js'
-import { tokenOf } from '../solution/ring.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { packed, unpacked, type Row } from '../given/row.ts'
+import { Repair } from '../skeleton/repair.ts'
+import { tokenOf } from '../solution/ring.ts'
 
 /** Once a second, sends all its rows to the next member. */
 export class SendAllRows extends Repair {

@@ -1,14 +1,14 @@
 /** The figures of chapter 22 that come from runs of the book's allocators and its rebalance. */
-import { Random } from '../../../src/base/random.js'
-import { svgRect, svgText } from '../../../src/features/common/core/markup/svg.js'
-import { renderLessonPlot, renderSvgFrame } from '../../../simulations/lessons/plot.js'
-import { listRanges, RING_SIZE } from '../boundaries.js'
-import { getShares } from '../joins.js'
-import { getLoads, tokensForReplicas } from '../replica-tokens.js'
-import { SEED } from '../report.js'
-import { rebalance, tokensFor } from '../solution/balance.js'
-import { replicasOf, ringOf, type Member } from '../solution/ring.js'
-import { arc, centredAt, dashedLine, label } from './shapes.js'
+import { Random } from '../../../src/base/random.ts'
+import { svgRect, svgText } from '../../../src/features/common/core/markup/svg.ts'
+import { renderLessonPlot, renderSvgFrame } from '../../../simulations/lessons/plot.ts'
+import { listRanges, RING_SIZE } from '../boundaries.ts'
+import { getShares } from '../joins.ts'
+import { getLoads, tokensForReplicas } from '../replica-tokens.ts'
+import { SEED } from '../report.ts'
+import { rebalance, tokensFor } from '../solution/balance.ts'
+import { replicasOf, ringOf, type Member } from '../solution/ring.ts'
+import { arc, centredAt, dashedLine, label } from './shapes.ts'
 
 type Allocator = typeof tokensFor
 

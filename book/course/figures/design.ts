@@ -1,15 +1,15 @@
 /** Figures of Part II. */
-import { bytes, designs } from '../chapters/11.js'
-import { throughDeath } from '../chapters/11.1.js'
-import { Forgetful } from '../chapters/16.js'
-import { clusterOf } from '../given/cluster.js'
-import { acceptorRestart } from '../rings.js'
-import type * as interfaces from '../solution/interfaces.js'
-import type * as judging from '../solution/checker.js'
-import type * as precedence from '../solution/precedence.js'
-import type { Slos } from '../solution/slos.js'
-import type * as staging from '../solution/stages.js'
-import { counted, curves, lanes, turnsOf, type Figures, type Turn } from './draw.js'
+import { bytes, designs } from '../chapters/11.ts'
+import { throughDeath } from '../chapters/11.1.ts'
+import { Forgetful } from '../chapters/16.ts'
+import { clusterOf } from '../given/cluster.ts'
+import { acceptorRestart } from '../rings.ts'
+import type * as interfaces from '../solution/interfaces.ts'
+import type * as judging from '../solution/checker.ts'
+import type * as precedence from '../solution/precedence.ts'
+import type { Slos } from '../solution/slos.ts'
+import type * as staging from '../solution/stages.ts'
+import { counted, curves, lanes, turnsOf, type Figures, type Turn } from './draw.ts'
 
 export const ofDesign: Figures = {
   11: ({ file }, seed) => {

@@ -1,16 +1,16 @@
 /** The two kinds of figures of Parts II and III: lanes with bands, and curves. */
-import type { Millis } from '../../../src/base/machine.js'
-import { svgRect, svgElement, svgText } from '../../../src/features/common/core/markup/svg.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { svgRect, svgElement, svgText } from '../../../src/features/common/core/markup/svg.ts'
 import {
   renderLessonPlot,
   renderSvgFrame,
   type Axis,
   type Plot,
   type Series,
-} from '../../../simulations/lessons/plot.js'
-import type { Subject } from '../chapter.js'
-import type { Cluster } from '../given/cluster.js'
-import type { NodeEvent } from '../given/node.js'
+} from '../../../simulations/lessons/plot.ts'
+import type { Subject } from '../chapter.ts'
+import type { Cluster } from '../given/cluster.ts'
+import type { NodeEvent } from '../given/node.ts'
 
 /** Runs the code of a chapter, and returns an SVG. Keyed by chapter number. */
 export type Figures = Readonly<

@@ -1,8 +1,8 @@
 /** The figures of chapter 34: what each link of a faulty cluster has delivered. */
-import { observeFault } from '../chapters/34.js'
-import type { MakeCluster } from '../given/cluster.js'
-import { lanes } from './draw.js'
-import { BLUE, ORANGE, PURPLE } from './shapes.js'
+import { observeFault } from '../chapters/34.ts'
+import type { MakeCluster } from '../given/cluster.ts'
+import { lanes } from './draw.ts'
+import { BLUE, ORANGE, PURPLE } from './shapes.ts'
 
 const SYMPTOMS = {
   'inbound-blocked': 'nothing reaches n3',

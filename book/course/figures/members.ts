@@ -1,11 +1,11 @@
 /** Figures of chapters 17 to 20. */
-import type { Millis } from '../../../src/base/machine.js'
-import type { Series } from '../../../simulations/lessons/plot.js'
-import { listOf } from '../chapters/20.js'
-import type { Cluster } from '../given/cluster.js'
-import type { NodeEvent } from '../given/node.js'
-import { askPhi, PAUSING, runPauses, STEADY } from '../pauses.js'
-import { counted, curves, type Figures } from './draw.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { Series } from '../../../simulations/lessons/plot.ts'
+import { listOf } from '../chapters/20.ts'
+import type { Cluster } from '../given/cluster.ts'
+import type { NodeEvent } from '../given/node.ts'
+import { askPhi, PAUSING, runPauses, STEADY } from '../pauses.ts'
+import { counted, curves, type Figures } from './draw.ts'
 
 const SAMPLE_MS = 500
 /** The phi of a dead member grows without limit, so the plot cuts it off. */

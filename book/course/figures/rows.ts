@@ -1,11 +1,11 @@
 /** Figures of chapters 25 to 29.1. */
-import type { Series } from '../../../simulations/lessons/plot.js'
-import { runIncrements } from '../chapters/29.1.js'
-import { findLeader } from '../chapters/29.js'
-import { Clients } from '../clients.js'
-import type { Cluster, MakeCluster } from '../given/cluster.js'
-import { stageIn } from '../given/ring.js'
-import { curves, lanes, reigns, turnsOf, type Figures } from './draw.js'
+import type { Series } from '../../../simulations/lessons/plot.ts'
+import { runIncrements } from '../chapters/29.1.ts'
+import { findLeader } from '../chapters/29.ts'
+import { Clients } from '../clients.ts'
+import type { Cluster, MakeCluster } from '../given/cluster.ts'
+import { stageIn } from '../given/ring.ts'
+import { curves, lanes, reigns, turnsOf, type Figures } from './draw.ts'
 
 const SLOW_LINK = { delay: { kind: 'uniform', from: 40, to: 80 } } as const
 const OLD_MEMBERS = ['n1', 'n2', 'n3']

@@ -4,8 +4,8 @@ import {
   svgRect,
   svgText,
   type SvgAttributes,
-} from '../../../src/features/common/core/markup/svg.js'
-import { createArcPath, pointAt } from '../../../src/features/dashboard/page/ring/circle.js'
+} from '../../../src/features/common/core/markup/svg.ts'
+import { createArcPath, pointAt } from '../../../src/features/dashboard/page/ring/circle.ts'
 
 export type Point = readonly [x: number, y: number]
 

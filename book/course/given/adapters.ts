@@ -2,13 +2,13 @@
  * Runs the files of chapters 21, 22, 23 and 29 as external programs. Other files and the checks call
  * their functions directly, so these adapters translate such calls to and from the line protocol.
  */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { Random } from '../../../src/base/random.js'
-import type { Member, RingEntry, Token } from '../solution/ring.js'
-import { listed, namesOf, ringAt, wordOf, type Proposer, type Ring } from './agreed.js'
-import type { Part, Start } from './node.js'
-import { ExternalModule, register, type Functions, type Recipe } from './program.js'
-import { parseInteger, parseRing, parseSingleInteger } from './protocol.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { Random } from '../../../src/base/random.ts'
+import type { Member, RingEntry, Token } from '../solution/ring.ts'
+import { listed, namesOf, ringAt, wordOf, type Proposer, type Ring } from './agreed.ts'
+import type { Part, Start } from './node.ts'
+import { ExternalModule, register, type Functions, type Recipe } from './program.ts'
+import { parseInteger, parseRing, parseSingleInteger } from './protocol.ts'
 
 export interface RingFile {
   readonly tokenOf: (key: string) => Token

@@ -1,5 +1,5 @@
 /** The commands and the change history of the configuration service of chapter 32.2. */
-import type { Address } from '../../../src/base/machine.js'
+import type { Address } from '../../../src/base/machine.ts'
 
 // ANCHOR: types
 /** A conditional write, as it is stored in the replicated log. */

@@ -1,7 +1,7 @@
 /** Runs the diagnosis of chapter 34 as an external program. */
-import type * as solution from '../solution/doctor.js'
-import type { Report } from './counters.js'
-import { register, type Recipe } from './program.js'
+import type * as solution from '../solution/doctor.ts'
+import type { Report } from './counters.ts'
+import { register, type Recipe } from './program.ts'
 
 const RESPONSE_FORM = '`return CAUSE NODE...`, or only `return`'
 

@@ -1,7 +1,7 @@
 /** Runs the scenario, the property and the shrinker of chapter 35 as an external program. */
-import type * as solution from '../solution/faults.js'
-import { register, type Functions, type Recipe } from './program.js'
-import { FAULT_KINDS, type History, type Step } from './scenario.js'
+import type * as solution from '../solution/faults.ts'
+import { register, type Functions, type Recipe } from './program.ts'
+import { FAULT_KINDS, type History, type Step } from './scenario.ts'
 
 const STEPS_FORM = `\`return STEP...\`, where a STEP is \`AT write NODE KEY\`, \`AT read NODE KEY\`, \`AT leave NODE\`, \`AT join NODE\` or \`AT FAULT NODES SPAN\`, and a FAULT is one of ${FAULT_KINDS.join(', ')}`
 const VIOLATION_FORM = '`return TEXT`, or only `return`'

@@ -1,7 +1,7 @@
 /** The server side of the routing client of chapter 32.2: it passes reads to the module `rows`. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { ringAt, ringIn, wordOf, type Ring } from './agreed.js'
-import { Part, type Start, type NodeEvent } from './node.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { ringAt, ringIn, wordOf, type Ring } from './agreed.ts'
+import { Part, type Start, type NodeEvent } from './node.ts'
 
 export class Gateway extends Part {
   private ring: Ring

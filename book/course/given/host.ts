@@ -1,15 +1,15 @@
 /** Runs the reader's node in a real process, for `npm run mine -- up 5` and for a release. */
 import { randomInt } from 'node:crypto'
 import { join } from 'node:path'
-import { monotonic } from '../../../src/agent/system/clock.js'
-import { Driver } from '../../../src/agent/driver.js'
-import type { Address } from '../../../src/base/machine.js'
-import { Random } from '../../../src/base/random.js'
-import { readUtf8 } from '../../../src/base/utf8.js'
-import type * as io from '../solution/io.js'
-import { Mistake } from './cluster.js'
-import { Journal } from './journal.js'
-import { Node, type NodeEvent, type Parts, type Start } from './node.js'
+import { monotonic } from '../../../src/agent/system/clock.ts'
+import { Driver } from '../../../src/agent/driver.ts'
+import type { Address } from '../../../src/base/machine.ts'
+import { Random } from '../../../src/base/random.ts'
+import { readUtf8 } from '../../../src/base/utf8.ts'
+import type * as io from '../solution/io.ts'
+import { Mistake } from './cluster.ts'
+import { Journal } from './journal.ts'
+import { Node, type NodeEvent, type Parts, type Start } from './node.ts'
 
 /** The reader's modules, and the classes of chapter 30. */
 export type NodeCode = typeof io & { readonly partsOf: (start: Start) => Parts }

@@ -1,8 +1,8 @@
 /** Runs the file of chapter 13 as an external program, which serves both the log and the module. */
-import { StorageError, type Logged, type Position, type Wal } from './log.js'
-import type { NodeEvent, Part, Start } from './node.js'
-import { ExternalModule, register, type Recipe } from './program.js'
-import { parseInteger, parseSingleInteger } from './protocol.js'
+import { StorageError, type Logged, type Position, type Wal } from './log.ts'
+import type { NodeEvent, Part, Start } from './node.ts'
+import { ExternalModule, register, type Recipe } from './program.ts'
+import { parseInteger, parseSingleInteger } from './protocol.ts'
 
 interface InterfacesFile {
   readonly Log: new (first?: Position, records?: readonly Uint8Array[]) => Wal

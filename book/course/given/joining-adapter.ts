@@ -1,10 +1,10 @@
 /** Runs the module of chapter 24 as an external program, which can call the planner and Paxos. */
-import { createRingFunctions } from './adapters.js'
-import { announcersOf, wordOf, type ChangeRequests, type Proposer, type Ring } from './agreed.js'
-import type { NodeEvent, Part, Start } from './node.js'
-import { formatRequests, parseRequests } from './plan-adapter.js'
-import { ExternalModule, register, type Functions, type Recipe } from './program.js'
-import { parseRing } from './protocol.js'
+import { createRingFunctions } from './adapters.ts'
+import { announcersOf, wordOf, type ChangeRequests, type Proposer, type Ring } from './agreed.ts'
+import type { NodeEvent, Part, Start } from './node.ts'
+import { formatRequests, parseRequests } from './plan-adapter.ts'
+import { ExternalModule, register, type Functions, type Recipe } from './program.ts'
+import { parseRing } from './protocol.ts'
 
 type Planner = (ring: Ring, requests: ChangeRequests) => Ring | undefined
 

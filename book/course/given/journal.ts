@@ -1,6 +1,6 @@
 /** A node's saved state in the reader's WAL. `npm run mine -- up` restores it at startup. */
-import { encodeUtf8, readUtf8 } from '../../../src/base/utf8.js'
-import type { Wal } from '../../../src/features/kv/core/wal.js'
+import { encodeUtf8, readUtf8 } from '../../../src/base/utf8.ts'
+import type { Wal } from '../../../src/features/kv/core/wal.ts'
 
 /** The log is compacted when it holds this many superseded records. */
 const MAX_OBSOLETE_RECORDS = 1000

@@ -1,5 +1,5 @@
 /** What clients observe of a cluster, minute by minute. Used in chapter 34.1. */
-import type { Millis } from '../../../src/base/machine.js'
+import type { Millis } from '../../../src/base/machine.ts'
 
 // ANCHOR: minute
 export interface Minute {

@@ -8,8 +8,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'
 import { Worker } from 'node:worker_threads'
-import type { Millis } from '../../../src/base/machine.js'
-import { Mistake } from './cluster.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { Mistake } from './cluster.ts'
 
 /** What `watch.mjs` is given. */
 export interface Watched {

@@ -1,9 +1,9 @@
 /** Runs the planner of chapter 23.1 as an external program, which can call chapter 22's functions. */
-import type { Address } from '../../../src/base/machine.js'
-import { formatMembers, parseMembers, type BalanceFile } from './adapters.js'
-import type { ChangeRequest, ChangeRequests, Ring } from './agreed.js'
-import { register, type Functions, type Recipe } from './program.js'
-import { parseInteger } from './protocol.js'
+import type { Address } from '../../../src/base/machine.ts'
+import { formatMembers, parseMembers, type BalanceFile } from './adapters.ts'
+import type { ChangeRequest, ChangeRequests, Ring } from './agreed.ts'
+import { register, type Functions, type Recipe } from './program.ts'
+import { parseInteger } from './protocol.ts'
 
 interface PlanFile {
   readonly nextRing: (ring: Ring, requests: ChangeRequests) => Ring | undefined

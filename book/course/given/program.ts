@@ -6,10 +6,10 @@ import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { Crash, Mistake } from './cluster.js'
-import { Part, type Start } from './node.js'
-import { Pipes, type NoLine } from './pipes.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { Crash, Mistake } from './cluster.ts'
+import { Part, type Start } from './node.ts'
+import { Pipes, type NoLine } from './pipes.ts'
 import {
   doneLine,
   lineOf,
@@ -18,8 +18,8 @@ import {
   type Effect,
   type Output,
   type Step,
-} from './protocol.js'
-import type { Row } from './row.js'
+} from './protocol.ts'
+import type { Row } from './row.ts'
 
 /** How to build and run a program. Commands are split at spaces, and run without a shell. */
 export interface Recipe {

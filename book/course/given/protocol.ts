@@ -1,8 +1,8 @@
 /** Formats and parses the line protocol of the appendix "Modules in other languages". */
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
-import { chosen, ringFrom, type Ring } from './agreed.js'
-import type { NodeEvent } from './node.js'
-import type { Row } from './row.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
+import { chosen, ringFrom, type Ring } from './agreed.ts'
+import type { NodeEvent } from './node.ts'
+import type { Row } from './row.ts'
 
 /** An input of a module. The words of `start` are its address, its peers, its seed and its disk. */
 export interface Step {

@@ -1,8 +1,8 @@
 /** Collects the counters of a simulated cluster, as a monitoring system would. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { Counters, type Report } from './counters.js'
-import type { Node } from './node.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { Counters, type Report } from './counters.ts'
+import type { Node } from './node.ts'
 
 interface World {
   readonly now: Millis

@@ -2,14 +2,14 @@
  * Runs the module of chapter 25 as an external program. The program coordinates requests and responds
  * as a replica. The rows and the ring stay here, because later modules use them directly.
  */
-import type { Address } from '../../../src/base/machine.js'
-import type { RingEntry } from '../solution/ring.js'
-import type { Replicas, Stage } from '../solution/stages.js'
-import type { RingFile } from './adapters.js'
-import { ringAt, ringIn, stageOf, type Ring } from './agreed.js'
-import type { NodeEvent, Part, Start } from './node.js'
-import { ExternalModule, register, type Functions, type Recipe } from './program.js'
-import { isNewer, packed, unpacked, type Row } from './row.js'
+import type { Address } from '../../../src/base/machine.ts'
+import type { RingEntry } from '../solution/ring.ts'
+import type { Replicas, Stage } from '../solution/stages.ts'
+import type { RingFile } from './adapters.ts'
+import { ringAt, ringIn, stageOf, type Ring } from './agreed.ts'
+import type { NodeEvent, Part, Start } from './node.ts'
+import { ExternalModule, register, type Functions, type Recipe } from './program.ts'
+import { isNewer, packed, unpacked, type Row } from './row.ts'
 
 const REPLICATION_FACTOR = 3
 

@@ -1,7 +1,7 @@
 /** The scenarios of chapter 35: what a test does to a cluster, and what it gets to see. */
-import type { Millis } from '../../../src/base/machine.js'
-import type { Disturbance } from '../../../simulations/engine/disturbance.js'
-import { Mistake, type Cluster } from './cluster.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { Disturbance } from '../../../simulations/engine/disturbance.ts'
+import { Mistake, type Cluster } from './cluster.ts'
 
 // ANCHOR: step
 /** A scenario is a list of steps in any order. `at` is the time since the start of the run. */

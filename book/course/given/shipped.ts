@@ -1,10 +1,10 @@
 /** Adapts the reference implementation to `Cluster`, so that the same checks run against it. */
-import { injectDisturbance } from '../../../simulations/engine/disturbance.js'
-import type { KernelEvent } from '../../../simulations/engine/kernel.js'
-import { World } from '../../../simulations/engine/world.js'
-import type { NodeEvent as ReferenceEvent } from '../../../src/node/node.js'
-import type { MakeCluster } from './cluster.js'
-import type { NodeEvent } from './node.js'
+import { injectDisturbance } from '../../../simulations/engine/disturbance.ts'
+import type { KernelEvent } from '../../../simulations/engine/kernel.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import type { NodeEvent as ReferenceEvent } from '../../../src/node/node.ts'
+import type { MakeCluster } from './cluster.ts'
+import type { NodeEvent } from './node.ts'
 
 /** The reference has no course modules, so it ignores `ask`. */
 export const shipped: MakeCluster = (count, seed, { link = {}, place } = {}) => {

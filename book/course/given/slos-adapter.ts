@@ -1,6 +1,6 @@
 /** Runs the file of chapter 11 as an external program. */
-import type { Slos } from '../solution/slos.js'
-import { register, type Recipe } from './program.js'
+import type { Slos } from '../solution/slos.ts'
+import { register, type Recipe } from './program.ts'
 
 const NAMES = ['notice', 'alarms', 'back', 'bytes', 'growth', 'balance'] as const
 

@@ -9,7 +9,7 @@ import { workerData } from 'node:worker_threads'
 const LOOK = 100
 
 const { words, cwd, input, output, stepTimeout, pid, waiting } =
-  /** @type {import('./pipes.js').Watched} */ (workerData)
+  /** @type {import('./pipes.ts').Watched} */ (workerData)
 
 const child = spawn(words[0] ?? '', words.slice(1), { cwd, stdio: [input, output, 2] })
 closeSync(input)

@@ -1,13 +1,13 @@
 /** The nodes that the test of chapter 35 hunts in: the book's, with one bug or with none. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import type { Subject } from '../chapter.js'
-import { SilentHealth } from '../drafts/health.js'
-import type { NodeEvent } from '../given/node.js'
-import { isNewer, packed, unpacked, type Row } from '../given/row.js'
-import { LocalHealth, PhiAccrual } from '../solution/health.js'
-import { Rows, type Request } from '../solution/rows.js'
-import { Streaming } from '../solution/streaming.js'
-import { solution } from '../subjects.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import type { Subject } from '../chapter.ts'
+import { SilentHealth } from '../drafts/health.ts'
+import type { NodeEvent } from '../given/node.ts'
+import { isNewer, packed, unpacked, type Row } from '../given/row.ts'
+import { LocalHealth, PhiAccrual } from '../solution/health.ts'
+import { Rows, type Request } from '../solution/rows.ts'
+import { Streaming } from '../solution/streaming.ts'
+import { solution } from '../subjects.ts'
 
 /** A node under test. */
 export type Target = Pick<Subject, 'cluster'>

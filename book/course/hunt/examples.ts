@@ -1,6 +1,6 @@
 /** Short histories with a known answer, for the first check of chapter 35. */
-import type { Millis } from '../../../src/base/machine.js'
-import type { History, Operation } from '../given/scenario.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { History, Operation } from '../given/scenario.ts'
 
 export interface Example {
   /** The first four are in the chapter's table. */

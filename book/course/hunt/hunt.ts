@@ -1,8 +1,8 @@
 /** `npm run mine -- hunt`: counts the seeds that fail, and tells the story of the first. */
-import type { Subject } from '../chapter.js'
-import { BUG_NAMES, buildTarget, type Target } from './bugs.js'
-import { getTest, runSeed, shrinkRun, type Run } from './search.js'
-import { MAX_STORY_STEPS, tellStory } from './story.js'
+import type { Subject } from '../chapter.ts'
+import { BUG_NAMES, buildTarget, type Target } from './bugs.ts'
+import { getTest, runSeed, shrinkRun, type Run } from './search.ts'
+import { MAX_STORY_STEPS, tellStory } from './story.ts'
 
 /** `mine` is the reader's node, and `book` the book's without a bug. */
 export const TARGET_NAMES: readonly string[] = ['mine', 'book', ...BUG_NAMES]

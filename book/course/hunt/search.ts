@@ -1,10 +1,10 @@
 /** Runs the test of chapter 35 seed by seed, and shrinks a failure with the test's own shrinker. */
-import { Random } from '../../../src/base/random.js'
-import type { Subject } from '../chapter.js'
-import { Mistake } from '../given/cluster.js'
-import { NAMES, runScenario, validateScenario, type History, type Step } from '../given/scenario.js'
-import type * as solution from '../solution/faults.js'
-import type { Target } from './bugs.js'
+import { Random } from '../../../src/base/random.ts'
+import type { Subject } from '../chapter.ts'
+import { Mistake } from '../given/cluster.ts'
+import { NAMES, runScenario, validateScenario, type History, type Step } from '../given/scenario.ts'
+import type * as solution from '../solution/faults.ts'
+import type { Target } from './bugs.ts'
 
 /** The three functions that the reader writes. */
 export type Test = Pick<typeof solution, 'drawScenario' | 'findViolation' | 'shrink'>

@@ -1,15 +1,15 @@
 /** Tells a short failing run of chapter 35 as numbered lines, and draws what the nodes stored. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { lanes, type Turn } from '../figures/draw.js'
-import { BLUE, GREEN, ORANGE, PURPLE } from '../figures/shapes.js'
-import { ringIn } from '../given/agreed.js'
-import type { Cluster } from '../given/cluster.js'
-import type { Parts } from '../given/node.js'
-import { NAMES, runScenario } from '../given/scenario.js'
-import type { Fault, FaultKind, Operation, Step } from '../given/scenario.js'
-import type { Rows } from '../solution/rows.js'
-import type { Target } from './bugs.js'
-import type { Run } from './search.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { lanes, type Turn } from '../figures/draw.ts'
+import { BLUE, GREEN, ORANGE, PURPLE } from '../figures/shapes.ts'
+import { ringIn } from '../given/agreed.ts'
+import type { Cluster } from '../given/cluster.ts'
+import type { Parts } from '../given/node.ts'
+import { NAMES, runScenario } from '../given/scenario.ts'
+import type { Fault, FaultKind, Operation, Step } from '../given/scenario.ts'
+import type { Rows } from '../solution/rows.ts'
+import type { Target } from './bugs.ts'
+import type { Run } from './search.ts'
 
 export interface Story {
   readonly lines: readonly string[]

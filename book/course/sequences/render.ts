@@ -1,7 +1,7 @@
 /** Renders a sequence diagram as SVG: a vertical line for each node, and a row for each step. */
-import { svgElement, svgRect, svgText } from '../../../src/features/common/core/markup/svg.js'
-import { renderSvgFrame } from '../../../simulations/lessons/plot.js'
-import type { Arrow, Note, Sequence } from './trace.js'
+import { svgElement, svgRect, svgText } from '../../../src/features/common/core/markup/svg.ts'
+import { renderSvgFrame } from '../../../simulations/lessons/plot.ts'
+import type { Arrow, Note, Sequence } from './trace.ts'
 
 /** Narrow enough that the text is legible on a phone. */
 const WIDTH = 400

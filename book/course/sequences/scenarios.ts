@@ -1,12 +1,12 @@
 /** The runs behind the book's sequence diagrams. Each applies a few faults to a small cluster. */
-import { namesOf, ringFrom, ringIn } from '../given/agreed.js'
-import { Ballot } from '../solution/ballot.js'
-import { Lease } from '../solution/lease.js'
-import { Replica } from '../solution/replica.js'
-import { Rows } from '../solution/rows.js'
-import { Swim } from '../solution/swim.js'
-import { solution } from '../subjects.js'
-import { Trace, type Sequence } from './trace.js'
+import { namesOf, ringFrom, ringIn } from '../given/agreed.ts'
+import { Ballot } from '../solution/ballot.ts'
+import { Lease } from '../solution/lease.ts'
+import { Replica } from '../solution/replica.ts'
+import { Rows } from '../solution/rows.ts'
+import { Swim } from '../solution/swim.ts'
+import { solution } from '../subjects.ts'
+import { Trace, type Sequence } from './trace.ts'
 
 /** A page shows the diagram NAME by including `figures/sequence-NAME.svg`. */
 export const SEQUENCES = new Map<string, () => Sequence | Promise<Sequence>>([

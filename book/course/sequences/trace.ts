@@ -1,7 +1,7 @@
 /** Records a run of the book's solution, and selects the rows of a sequence diagram from it. */
-import type { Millis } from '../../../src/base/machine.js'
-import { clusterOf, type Cluster, type Message } from '../given/cluster.js'
-import type { Parts, Start } from '../given/node.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { clusterOf, type Cluster, type Message } from '../given/cluster.ts'
+import type { Parts, Start } from '../given/node.ts'
 
 /** One message, or equal messages that a node sent to several others at once. */
 export interface Arrow {

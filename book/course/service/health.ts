@@ -1,6 +1,6 @@
 /** The readiness check of a service: whether the node can communicate with all of its peers. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import type { NodeEvent } from '../given/node.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import type { NodeEvent } from '../given/node.ts'
 
 // ANCHOR: health
 /** In a cluster of three, the probes of chapter 18 reach each peer at least every three seconds. */

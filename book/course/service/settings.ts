@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { isIPv4 } from 'node:net'
 import * as v from 'valibot'
-import { splitAddress } from '../../../src/base/address.js'
+import { splitAddress } from '../../../src/base/address.ts'
 
 const KEY_BYTES = 32
 

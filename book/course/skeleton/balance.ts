@@ -1,5 +1,5 @@
 /** Token allocation for a joining node, and rebalancing after nodes have left. */
-import type { Member, Token } from './ring.js'
+import type { Member, Token } from './ring.ts'
 
 // ANCHOR: balance
 /** Returns at most 16 tokens for a node that joins `members`. */

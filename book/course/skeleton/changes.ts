@@ -1,10 +1,10 @@
 /** The admin API: declarative, conditional topology changes, with a dry run. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import type { Rejection, NodeStatus } from '../given/change.js'
-import { Part, type Start, type NodeEvent } from '../given/node.js'
-import type { Ring } from '../given/agreed.js'
-import { replicasOf, ringOf } from './ring.js'
-import type { Rows } from './rows.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import type { Rejection, NodeStatus } from '../given/change.ts'
+import { Part, type Start, type NodeEvent } from '../given/node.ts'
+import type { Ring } from '../given/agreed.ts'
+import { replicasOf, ringOf } from './ring.ts'
+import type { Rows } from './rows.ts'
 
 // ANCHOR: moved
 /** Estimates the fraction of keys that get a new replica, from 1,000 sample tokens. */

@@ -1,8 +1,8 @@
 /** A configuration service with watches on the Raft log, and a client that routes by the ring. */
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
-import type { Ring } from '../given/agreed.js'
-import type { Change } from '../given/config.js'
-import { Part, type Start, type NodeEvent } from '../given/node.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
+import type { Ring } from '../given/agreed.ts'
+import type { Change } from '../given/config.ts'
+import { Part, type Start, type NodeEvent } from '../given/node.ts'
 
 // ANCHOR: service
 /** Runs on each server, beside the module `log`. */

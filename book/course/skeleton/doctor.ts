@@ -1,5 +1,5 @@
 /** Diagnoses a fault from the nodes' counters. */
-import type { Report } from '../given/counters.js'
+import type { Report } from '../given/counters.ts'
 
 // ANCHOR: doctor
 export type Cause =

@@ -1,6 +1,6 @@
 /** A randomized test of a whole node: a scenario, a property and a shrinker. */
-import type { Random } from '../../../src/base/random.js'
-import type { History, Step } from '../given/scenario.js'
+import type { Random } from '../../../src/base/random.ts'
+import type { History, Step } from '../given/scenario.ts'
 
 // ANCHOR: faults
 /** Draws what happens in one run. `names` are n1 to n6. */

@@ -1,7 +1,7 @@
 /** Two interfaces of a node: an in-memory write-ahead log, and the admin API. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import type { Logged, Position, Wal } from '../given/log.js'
-import { Part, type Start, type NodeEvent } from '../given/node.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import type { Logged, Position, Wal } from '../given/log.ts'
+import { Part, type Start, type NodeEvent } from '../given/node.ts'
 
 // ANCHOR: log
 export class Log implements Wal {

@@ -1,7 +1,7 @@
 /** What a node needs outside the simulator: a durable WAL, a UDP socket, and encryption. */
 import { closeSync, fsyncSync, openSync, writeSync } from 'node:fs'
-import type { Address } from '../../../src/base/machine.js'
-import { Log } from './interfaces.js'
+import type { Address } from '../../../src/base/machine.ts'
+import { Log } from './interfaces.ts'
 
 // ANCHOR: io
 /** Appends one line of JSON for each entry, and returns once they are durable. */

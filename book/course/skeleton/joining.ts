@@ -1,9 +1,9 @@
 /** Rebalancing from converged gossip: requests spread, and any member proposes the result. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import type { Random } from '../../../src/base/random.js'
-import { announcersOf, namesOf, ringAt, ringIn } from '../given/agreed.js'
-import type { Proposer, Ring, ChangeRequest } from '../given/agreed.js'
-import { Part, type Start, type NodeEvent } from '../given/node.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import type { Random } from '../../../src/base/random.ts'
+import { announcersOf, namesOf, ringAt, ringIn } from '../given/agreed.ts'
+import type { Proposer, Ring, ChangeRequest } from '../given/agreed.ts'
+import { Part, type Start, type NodeEvent } from '../given/node.ts'
 
 // ANCHOR: joining
 const GOSSIP_PERIOD_MS = 1000

@@ -2,8 +2,8 @@
  * Membership on top of the gossip of chapter 17. A node starts with a few seeds, and discovers the
  * other members from their facts. Each restart begins a new generation, which owns new facts.
  */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { Part, type Start, type NodeEvent } from '../given/node.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { Part, type Start, type NodeEvent } from '../given/node.ts'
 
 // ANCHOR: members
 export class Members extends Part {

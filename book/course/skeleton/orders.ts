@@ -1,7 +1,7 @@
 /** A client API: `Till` is the server and `Buyer` the client. You design the messages. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import type { Random } from '../../../src/base/random.js'
-import { Part, type Start } from '../given/node.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import type { Random } from '../../../src/base/random.ts'
+import { Part, type Start } from '../given/node.ts'
 
 // ANCHOR: orders
 export class Till extends Part {

@@ -1,5 +1,5 @@
 /** The planner: a pure function from a ring and the known change requests to the next ring. */
-import type { Ring, ChangeRequests } from '../given/agreed.js'
+import type { Ring, ChangeRequests } from '../given/agreed.ts'
 
 // ANCHOR: plan
 /** Returns the ring with all pending requests applied, or undefined if there is nothing to do. */

@@ -1,7 +1,7 @@
 /** Removes dead members, and brings its own node back after a removal. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { Part, type Start, type NodeEvent } from '../given/node.js'
-import type { Rows } from './rows.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { Part, type Start, type NodeEvent } from '../given/node.ts'
+import type { Rows } from './rows.ts'
 
 // ANCHOR: recovery
 export class Recovery extends Part {

@@ -1,7 +1,7 @@
 /** Repair: brings replicas that have missed writes up to date. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { Part, type Start, type NodeEvent } from '../given/node.js'
-import type { Rows } from './rows.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { Part, type Start, type NodeEvent } from '../given/node.ts'
+import type { Rows } from './rows.ts'
 
 // ANCHOR: repair
 export class Repair extends Part {

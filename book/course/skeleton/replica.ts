@@ -1,7 +1,7 @@
 /** A minimal Raft log: fixed membership, no snapshots, and one entry per message. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { Election, type LogEnd } from '../given/election.js'
-import { Part, type Start } from '../given/node.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { Election, type LogEnd } from '../given/election.ts'
+import { Part, type Start } from '../given/node.ts'
 
 // ANCHOR: replica
 export class Replica extends Part {

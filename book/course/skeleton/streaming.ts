@@ -1,8 +1,8 @@
 /** Streaming: after a ring change, each node fetches the rows for which it is a new replica. */
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
-import { Part, type Start, type NodeEvent } from '../given/node.js'
-import type { Row } from '../given/row.js'
-import type { Rows } from './rows.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
+import { Part, type Start, type NodeEvent } from '../given/node.ts'
+import type { Row } from '../given/row.ts'
+import type { Rows } from './rows.ts'
 
 // ANCHOR: streaming
 export class Streaming extends Part {

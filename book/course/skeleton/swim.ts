@@ -2,8 +2,8 @@
  * The SWIM failure detector (Das, Gupta and Motivala, 2002): direct and indirect probes, suspicion
  * with refutation, and membership updates piggybacked on the probes.
  */
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
-import { Part, type Start } from '../given/node.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
+import { Part, type Start } from '../given/node.ts'
 
 // ANCHOR: swim
 export class Swim extends Part {

@@ -1,7 +1,7 @@
 /** Alerting: which symptoms page an operator, and which only open a ticket. */
-import type { Millis } from '../../../src/base/machine.js'
-import type { Minute } from '../given/minute.js'
-import type { Slos } from './slos.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { Minute } from '../given/minute.ts'
+import type { Slos } from './slos.ts'
 
 // ANCHOR: alerts
 /** Returns the lowest latency within which this fraction of the writes completed; 0 if none. */

@@ -1,5 +1,5 @@
 /** Token allocation for a joining node, and rebalancing after nodes have left. */
-import { ringOf, type Member, type Token } from './ring.js'
+import { ringOf, type Member, type Token } from './ring.ts'
 
 // ANCHOR: ranges
 const TOKENS_PER_NODE = 16

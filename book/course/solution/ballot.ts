@@ -1,8 +1,8 @@
 /** Consensus on the next ring: one Paxos instance per epoch, among the current members. */
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
-import type { Random } from '../../../src/base/random.js'
-import { chosen, listed, namesOf, ringAt, ringFrom, wordOf, type Ring } from '../given/agreed.js'
-import { Part, type Start } from '../given/node.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
+import type { Random } from '../../../src/base/random.ts'
+import { chosen, listed, namesOf, ringAt, ringFrom, wordOf, type Ring } from '../given/agreed.ts'
+import { Part, type Start } from '../given/node.ts'
 
 // ANCHOR: vote
 /** Ballots are numbered round * MAX_MEMBERS + member index, so no two proposers share one. */

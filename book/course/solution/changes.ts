@@ -1,11 +1,11 @@
 /** The admin API: declarative, conditional topology changes, with a dry run. */
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
-import { rejection, type AdminRequest, type Rejection, type NodeStatus } from '../given/change.js'
-import { Part, type Start, type NodeEvent } from '../given/node.js'
-import type { Ring } from '../given/agreed.js'
-import { nextRing } from './plan.js'
-import { replicasOf, ringOf } from './ring.js'
-import type { Rows } from './rows.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
+import { rejection, type AdminRequest, type Rejection, type NodeStatus } from '../given/change.ts'
+import { Part, type Start, type NodeEvent } from '../given/node.ts'
+import type { Ring } from '../given/agreed.ts'
+import { nextRing } from './plan.ts'
+import { replicasOf, ringOf } from './ring.ts'
+import type { Rows } from './rows.ts'
 
 const FIELDS = ['node', 'to', 'seen', 'dry']
 const RETRY_INTERVAL_MS = 500

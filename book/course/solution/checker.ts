@@ -1,6 +1,6 @@
 /** An invariant checker: searches the history of a run for an epoch with two rings. */
-import type { Millis } from '../../../src/base/machine.js'
-import type { NodeEvent } from '../given/node.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { NodeEvent } from '../given/node.ts'
 
 // ANCHOR: finding
 /** One entry of the history: an event, its time, and the node that emitted it. */

@@ -1,9 +1,9 @@
 /** A configuration service with watches on the Raft log, and a client that routes by the ring. */
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
-import { ringFrom, type Ring } from '../given/agreed.js'
-import { decodeChanges, decodePut, encode, type Change, type Put } from '../given/config.js'
-import { Part, type Start, type NodeEvent } from '../given/node.js'
-import { replicasOf, ringOf, tokenOf } from './ring.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
+import { ringFrom, type Ring } from '../given/agreed.ts'
+import { decodeChanges, decodePut, encode, type Change, type Put } from '../given/config.ts'
+import { Part, type Start, type NodeEvent } from '../given/node.ts'
+import { replicasOf, ringOf, tokenOf } from './ring.ts'
 
 // ANCHOR: server
 const MAX_CHANGES_PER_MESSAGE = 20

@@ -1,5 +1,5 @@
 /** Diagnoses a fault from the nodes' counters: processes first, then clocks, then links. */
-import type { Report } from '../given/counters.js'
+import type { Report } from '../given/counters.ts'
 
 export type Cause =
   | 'exited'

@@ -2,9 +2,9 @@
  * Gossip of node metadata. A fact is a versioned key-value pair that only its owner changes. Rumors
  * spread new facts quickly, and anti-entropy delivers those that the rumors missed.
  */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { scramble, type Random } from '../../../src/base/random.js'
-import { Part, type Start } from '../given/node.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { scramble, type Random } from '../../../src/base/random.ts'
+import { Part, type Start } from '../given/node.ts'
 
 interface Fact {
   readonly version: number

@@ -1,6 +1,6 @@
 /** A randomized test of a whole node: a scenario, a property and a shrinker. */
-import type { Random } from '../../../src/base/random.js'
-import type { History, Operation, Step } from '../given/scenario.js'
+import type { Random } from '../../../src/base/random.ts'
+import type { History, Operation, Step } from '../given/scenario.ts'
 
 // ANCHOR: scenario
 /** Clients work and faults begin within this time. */

@@ -2,8 +2,8 @@
  * Phi accrual and local health around SWIM. SWIM only raises suspicions, and phi decides how long
  * each suspect may stay silent. While this node receives nothing, the clock of both stops.
  */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { Part, type NodeEvent, type Start } from '../given/node.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { Part, type NodeEvent, type Start } from '../given/node.ts'
 
 // ANCHOR: health
 /** A suspect is marked down when its phi reaches this value. */

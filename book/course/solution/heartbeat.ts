@@ -1,6 +1,6 @@
 /** A failure detector with all-to-all heartbeats and a fixed timeout of four seconds. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { Part, type Start } from '../given/node.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { Part, type Start } from '../given/node.ts'
 
 // ANCHOR: heartbeat
 export class Heartbeat extends Part {

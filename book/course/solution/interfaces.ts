@@ -1,8 +1,8 @@
 /** Two interfaces of a node: an in-memory write-ahead log, and the admin API. */
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
-import type { Random } from '../../../src/base/random.js'
-import { StorageError, type Logged, type Position, type Wal } from '../given/log.js'
-import { Part, type Start, type NodeEvent } from '../given/node.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
+import type { Random } from '../../../src/base/random.ts'
+import { StorageError, type Logged, type Position, type Wal } from '../given/log.ts'
+import { Part, type Start, type NodeEvent } from '../given/node.ts'
 
 // ANCHOR: log
 export class Log implements Wal {

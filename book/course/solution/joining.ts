@@ -1,11 +1,11 @@
 /** Rebalancing from converged gossip: requests spread, and any member proposes the result. */
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
-import type { Random } from '../../../src/base/random.js'
-import { announcersOf, changeRequestFrom, listed, namesOf } from '../given/agreed.js'
-import { ringAt, ringIn, wordOf } from '../given/agreed.js'
-import type { Proposer, Ring, ChangeRequest } from '../given/agreed.js'
-import { Part, type Start, type NodeEvent } from '../given/node.js'
-import { nextRing } from './plan.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
+import type { Random } from '../../../src/base/random.ts'
+import { announcersOf, changeRequestFrom, listed, namesOf } from '../given/agreed.ts'
+import { ringAt, ringIn, wordOf } from '../given/agreed.ts'
+import type { Proposer, Ring, ChangeRequest } from '../given/agreed.ts'
+import { Part, type Start, type NodeEvent } from '../given/node.ts'
+import { nextRing } from './plan.ts'
 
 // ANCHOR: joining
 const GOSSIP_PERIOD_MS = 1000

@@ -1,8 +1,8 @@
 /** Leader election: a node leads while it holds a lease from a majority of the voters. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import type { Random } from '../../../src/base/random.js'
-import { Part, type Start } from '../given/node.js'
-import type { Rows } from './rows.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import type { Random } from '../../../src/base/random.ts'
+import { Part, type Start } from '../given/node.ts'
+import type { Rows } from './rows.ts'
 
 // ANCHOR: times
 /** The replicas of this key are the voters. */

@@ -2,9 +2,9 @@
  * Membership on top of the gossip of chapter 17. A node starts with a few seeds, and discovers the
  * other members from their facts. Each restart begins a new generation, which owns new facts.
  */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { Part, type Start, type NodeEvent } from '../given/node.js'
-import { merge, type Table } from './precedence.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { Part, type Start, type NodeEvent } from '../given/node.ts'
+import { merge, type Table } from './precedence.ts'
 
 // ANCHOR: members
 export class Members extends Part {

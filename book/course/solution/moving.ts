@@ -1,9 +1,9 @@
 /** Moves ranges in stages. Each stage is an epoch, and a barrier guards the step to the next. */
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
-import type { Random } from '../../../src/base/random.js'
-import { ringAt, ringIn, announcersOf, stageOf, type Proposer, type Ring } from '../given/agreed.js'
-import { Part, type Start, type NodeEvent } from '../given/node.js'
-import { stages } from './stages.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
+import type { Random } from '../../../src/base/random.ts'
+import { ringAt, ringIn, announcersOf, stageOf, type Proposer, type Ring } from '../given/agreed.ts'
+import { Part, type Start, type NodeEvent } from '../given/node.ts'
+import { stages } from './stages.ts'
 
 // ANCHOR: step
 /** Returns the first stage of a move to `next`, or undefined if no move may start now. */

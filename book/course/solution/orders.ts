@@ -1,7 +1,7 @@
 /** A client API with idempotency keys, backoff and two protocol versions. */
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
-import type { Random } from '../../../src/base/random.js'
-import { Part, type Outcome, type Start } from '../given/node.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
+import type { Random } from '../../../src/base/random.ts'
+import { Part, type Outcome, type Start } from '../given/node.ts'
 
 // ANCHOR: words
 /** The request, in JSON. A server rejects an order with a field that it does not know. */

@@ -1,7 +1,7 @@
 /** The planner: a pure function from a ring and the known change requests to the next ring. */
-import type { Address } from '../../../src/base/machine.js'
-import { namesOf, type Ring, type ChangeRequest, type ChangeRequests } from '../given/agreed.js'
-import { rebalance, tokensFor } from './balance.js'
+import type { Address } from '../../../src/base/machine.ts'
+import { namesOf, type Ring, type ChangeRequest, type ChangeRequests } from '../given/agreed.ts'
+import { rebalance, tokensFor } from './balance.ts'
 
 // ANCHOR: plan
 /** Returns whether a request is newer than the last applied one, and would change the ring. */

@@ -1,8 +1,8 @@
 /** Removes members that a majority has long seen as down, and rejoins after its own removal. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { changeRequestFrom } from '../given/agreed.js'
-import { Part, type Start, type NodeEvent } from '../given/node.js'
-import type { Rows } from './rows.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { changeRequestFrom } from '../given/agreed.ts'
+import { Part, type Start, type NodeEvent } from '../given/node.ts'
+import type { Rows } from './rows.ts'
 
 /** Removal streams all the rows of a node, so a short outage must not trigger it. */
 const REMOVAL_TIMEOUT_MS = 20_000

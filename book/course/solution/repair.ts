@@ -1,8 +1,8 @@
 /** Repair of stale replicas: hinted handoff, and anti-entropy with a Merkle tree. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { Part, type Start, type NodeEvent } from '../given/node.js'
-import { isNewer, packed, rowsIn, unpacked, type Row } from '../given/row.js'
-import type { Rows } from './rows.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { Part, type Start, type NodeEvent } from '../given/node.ts'
+import { isNewer, packed, rowsIn, unpacked, type Row } from '../given/row.ts'
+import type { Rows } from './rows.ts'
 
 // ANCHOR: tree
 const HEX_DIGITS = Array.from({ length: 16 }, (_, i) => i.toString(16))

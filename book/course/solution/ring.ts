@@ -1,5 +1,5 @@
 /** Consistent hashing: every node computes the replicas of a key from the list of members. */
-import { scramble } from '../../../src/base/random.js'
+import { scramble } from '../../../src/base/random.ts'
 
 // ANCHOR: types
 /** A position on the ring: an integer from 0 to 2^32 - 1. The ring wraps around. */

@@ -1,10 +1,10 @@
 /** Quorum reads and writes on three replicas. Each node is both a coordinator and a replica. */
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
-import { Part, type Start, type NodeEvent } from '../given/node.js'
-import { ringAt, ringIn, stageOf, type Ring } from '../given/agreed.js'
-import { isNewer, packed, unpacked, unwritten, type Row } from '../given/row.js'
-import { replicasOf, ringOf, tokenOf, type RingEntry } from './ring.js'
-import { stages, type Replicas } from './stages.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
+import { Part, type Start, type NodeEvent } from '../given/node.ts'
+import { ringAt, ringIn, stageOf, type Ring } from '../given/agreed.ts'
+import { isNewer, packed, unpacked, unwritten, type Row } from '../given/row.ts'
+import { replicasOf, ringOf, tokenOf, type RingEntry } from './ring.ts'
+import { stages, type Replicas } from './stages.ts'
 
 const REPLICATION_FACTOR = 3
 

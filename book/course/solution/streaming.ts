@@ -1,10 +1,10 @@
 /** Streaming: after a ring change, each node fetches the rows for which it is a new replica. */
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
-import { stageOf } from '../given/agreed.js'
-import { Part, type Start, type NodeEvent } from '../given/node.js'
-import { packed, rowsIn, type Row } from '../given/row.js'
-import type { Rows } from './rows.js'
-import { stages } from './stages.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
+import { stageOf } from '../given/agreed.ts'
+import { Part, type Start, type NodeEvent } from '../given/node.ts'
+import { packed, rowsIn, type Row } from '../given/row.ts'
+import type { Rows } from './rows.ts'
+import { stages } from './stages.ts'
 
 // ANCHOR: streaming
 const RETRY_INTERVAL_MS = 300

@@ -2,9 +2,9 @@
  * The SWIM failure detector (Das, Gupta and Motivala, 2002): direct and indirect probes, suspicion
  * with refutation, and membership updates piggybacked on the probes.
  */
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
-import type { Random } from '../../../src/base/random.js'
-import { Part, type Start } from '../given/node.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
+import type { Random } from '../../../src/base/random.ts'
+import { Part, type Start } from '../given/node.ts'
 
 const ALIVE = 0
 const SUSPECT = 1

@@ -1,8 +1,8 @@
 /** Node metrics, the cluster's feature level, and a controller for rolling upgrades. */
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
-import type { Metrics, UpgradeAction, ObservedNode } from '../given/metrics.js'
-import { Part, type Start, type NodeEvent } from '../given/node.js'
-import type { Rows } from './rows.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
+import type { Metrics, UpgradeAction, ObservedNode } from '../given/metrics.ts'
+import { Part, type Start, type NodeEvent } from '../given/node.ts'
+import type { Rows } from './rows.ts'
 
 // ANCHOR: monitor
 export class Monitor extends Part {

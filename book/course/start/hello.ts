@@ -1,6 +1,6 @@
 /** An example module: greets every peer once, and replies to greetings. */
-import type { Address } from '../../../src/base/machine.js'
-import { Part, type Start } from '../given/node.js'
+import type { Address } from '../../../src/base/machine.ts'
+import { Part, type Start } from '../given/node.ts'
 
 export class Hello extends Part {
   private readonly peers: readonly Address[]

@@ -1,5 +1,5 @@
 /** The architectures of chapters 6 to 10. The text beside each drawing links to its sources. */
-import { renderArchitecture, renderKey, type Architecture, type Row } from './render.js'
+import { renderArchitecture, renderKey, type Architecture, type Row } from './render.ts'
 
 const FOUR_NODES = repeat('identical nodes', 4)
 

@@ -1,7 +1,7 @@
 /** The drawings of chapter 22: three adjacent ranges, and the tokens between them. */
-import { svgElement } from '../../../src/features/common/core/markup/svg.js'
-import { renderSvgFrame } from '../../../simulations/lessons/plot.js'
-import { arrow, BLUE, box, dashedLine, GREEN, label, ORANGE } from '../../course/figures/shapes.js'
+import { svgElement } from '../../../src/features/common/core/markup/svg.ts'
+import { renderSvgFrame } from '../../../simulations/lessons/plot.ts'
+import { arrow, BLUE, box, dashedLine, GREEN, label, ORANGE } from '../../course/figures/shapes.ts'
 
 type Tokens = readonly [ofN7: number, ofN5: number]
 

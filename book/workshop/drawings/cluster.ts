@@ -1,7 +1,7 @@
 /** The drawing of the introduction: four things that the reader's cluster will do. */
-import { renderSvgFrame } from '../../../simulations/lessons/plot.js'
-import { arc, arrow, box, centredAt, label, node, onCircle } from '../../course/figures/shapes.js'
-import type { Point } from '../../course/figures/shapes.js'
+import { renderSvgFrame } from '../../../simulations/lessons/plot.ts'
+import { arc, arrow, box, centredAt, label, node, onCircle } from '../../course/figures/shapes.ts'
+import type { Point } from '../../course/figures/shapes.ts'
 
 const PANEL_WIDTH = 230
 const PANEL_HEIGHT = 244

@@ -1,5 +1,5 @@
 /** The drawings of chapter 17. */
-import { renderSvgFrame } from '../../../simulations/lessons/plot.js'
+import { renderSvgFrame } from '../../../simulations/lessons/plot.ts'
 import {
   arrow,
   BLUE,
@@ -10,7 +10,7 @@ import {
   node,
   ORANGE,
   type Point,
-} from '../../course/figures/shapes.js'
+} from '../../course/figures/shapes.ts'
 
 export function drawOvertaking(): string {
   return renderSvgFrame('n1 sends 3 and then 4, but the 3 arrives last', 400, 140, [

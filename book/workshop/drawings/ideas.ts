@@ -1,12 +1,12 @@
 /** Lists the drawings that explain an idea. Unlike the other figures, they come from no run. */
-import { drawStoppedClock } from '../stopped-clock.js'
-import { drawBoundaries, drawMoveBack, drawMoveForward } from './boundaries.js'
-import { drawCluster } from './cluster.js'
-import { drawAntiEntropy, drawOvertaking, drawRumor } from './gossip.js'
-import { drawMissedWrite, drawOverlap, drawTwoEpochs } from './quorums.js'
-import { drawIncarnations, drawIndirectProbe } from './swim.js'
-import { drawRackWalk, drawTokenCircle, drawTokenJoin } from './tokens.js'
-import { drawDeadline, drawWindow } from './views.js'
+import { drawStoppedClock } from '../stopped-clock.ts'
+import { drawBoundaries, drawMoveBack, drawMoveForward } from './boundaries.ts'
+import { drawCluster } from './cluster.ts'
+import { drawAntiEntropy, drawOvertaking, drawRumor } from './gossip.ts'
+import { drawMissedWrite, drawOverlap, drawTwoEpochs } from './quorums.ts'
+import { drawIncarnations, drawIndirectProbe } from './swim.ts'
+import { drawRackWalk, drawTokenCircle, drawTokenJoin } from './tokens.ts'
+import { drawDeadline, drawWindow } from './views.ts'
 
 const DRAWINGS = {
   cluster: drawCluster,

@@ -1,6 +1,6 @@
 /** The drawings of chapter 25: the replicas that a write and a later read have reached. */
-import { renderSvgFrame } from '../../../simulations/lessons/plot.js'
-import { BLUE, box, label, node, ORANGE } from '../../course/figures/shapes.js'
+import { renderSvgFrame } from '../../../simulations/lessons/plot.ts'
+import { BLUE, box, label, node, ORANGE } from '../../course/figures/shapes.ts'
 
 /** Adjacent replicas, by their numbers. */
 interface ReplicaSet {

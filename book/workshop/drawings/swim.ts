@@ -1,5 +1,5 @@
 /** The drawings of chapter 18. */
-import { renderSvgFrame } from '../../../simulations/lessons/plot.js'
+import { renderSvgFrame } from '../../../simulations/lessons/plot.ts'
 import {
   arrow,
   BLUE,
@@ -9,7 +9,7 @@ import {
   node,
   ORANGE,
   type Point,
-} from '../../course/figures/shapes.js'
+} from '../../course/figures/shapes.ts'
 
 export function drawIndirectProbe(): string {
   const requester: Point = [30, 36]

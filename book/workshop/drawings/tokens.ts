@@ -1,6 +1,6 @@
 /** The drawings of chapter 21, on a ring of 1,000 positions. */
-import { renderSvgFrame } from '../../../simulations/lessons/plot.js'
-import { arc, arrow, centredAt, GREEN, label, node, onCircle } from '../../course/figures/shapes.js'
+import { renderSvgFrame } from '../../../simulations/lessons/plot.ts'
+import { arc, arrow, centredAt, GREEN, label, node, onCircle } from '../../course/figures/shapes.ts'
 
 type Entry = readonly [token: number, node: number]
 

@@ -1,6 +1,6 @@
 /** The drawings of chapter 24: the requests in each member's view, as time passes. */
-import { renderSvgFrame } from '../../../simulations/lessons/plot.js'
-import { BLUE, box, dashedLine, GREEN, label, ORANGE } from '../../course/figures/shapes.js'
+import { renderSvgFrame } from '../../../simulations/lessons/plot.ts'
+import { BLUE, box, dashedLine, GREEN, label, ORANGE } from '../../course/figures/shapes.ts'
 
 /** The horizontal positions at which a member hears of n6, and then of n7. */
 type Lane = readonly [first: number, second?: number]

@@ -2,7 +2,7 @@
  * Stops runaway code. A page can terminate its worker, but a worker that runs out of memory crashes the
  * page too. So this limits what fills memory within seconds: loop iterations and queued events.
  */
-import { EventHeap } from '../../../simulations/engine/heap.js'
+import { EventHeap } from '../../../simulations/engine/heap.ts'
 
 /** The limit on loop iterations without progress of virtual time, and on queued events. */
 const LIMIT = 1_000_000

@@ -1,7 +1,7 @@
 /** The files that a reader may change are sent as TypeScript, and compiled in the browser. */
 import { transform } from 'sucrase'
-import type { Change } from '../../interactive/change.js'
-import { counted, turn } from './bounds.js'
+import type { Change } from '../../interactive/change.ts'
+import { counted, turn } from './bounds.ts'
 
 /** The reader's code has a syntax error. The message gives its position. */
 export class Misspelt extends Error {}

@@ -1,7 +1,7 @@
 /** The page's worker. It receives a change and a command, and returns the terminal output. */
-import { COMMAND, type Order, type Outcome, type Printed } from '../../interactive/change.js'
-import { bound } from './bounds.js'
-import { Misspelt, use } from './sources.js'
+import { COMMAND, type Order, type Outcome, type Printed } from '../../interactive/change.ts'
+import { bound } from './bounds.ts'
+import { Misspelt, use } from './sources.ts'
 
 declare function postMessage(outcome: Outcome): void
 declare function addEventListener(type: 'message', take: (event: { data: Order }) => void): void
@@ -25,14 +25,14 @@ addEventListener('message', ({ data: order }) => {
 async function printedBy(command: string): Promise<Printed> {
   const [, lesson, number] = COMMAND.exec(command) ?? []
   if (lesson !== undefined) {
-    const { answer } = await import('../answer.js')
+    const { answer } = await import('../answer.ts')
     const call = lesson.split(' ')
     const { text, measures = {} } = answer(call)
     const figure = answer([...call, '--svg', 'page.svg']).figure?.svg ?? ''
     return { kind: 'printed', text, measures, figure }
   }
-  const { chapters, shownFor } = await import('../../course/subjects.js')
-  const { reportOf } = await import('../../course/report.js')
+  const { chapters, shownFor } = await import('../../course/subjects.ts')
+  const { reportOf } = await import('../../course/report.ts')
   const chapter = (await chapters()).find((each) => String(each.number) === number)
   if (chapter === undefined) throw new Error(`${command} runs in no page`)
   const { lines } = await reportOf(chapter, [chapter], await shownFor(chapter))

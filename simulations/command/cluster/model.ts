@@ -1,15 +1,15 @@
 /** Turns the survey of a running cluster into the text of a scenario file, and names what that assumes. */
 import { Document, isCollection, visit } from 'yaml'
-import { at } from '../../../src/base/assert.js'
-import { getOrCompute } from '../../../src/base/cache.js'
-import { escapeText } from '../../../src/base/escape-text.js'
-import { formatList } from '../../../src/base/format-list.js'
-import { formatCount } from '../../../src/base/quantity.js'
-import { CommandFailure, usageError } from '../../../src/cli/failure.js'
-import type { ClusterSurvey, SurveyedMember } from '../../../src/cli/queries/cluster-survey.js'
-import { quantile, sortAscending } from '../../engine/statistics.js'
-import { nodeName, WARM_UP_MS } from '../../scenarios/built-in/cluster.js'
-import { formatParagraph } from '../text-layout.js'
+import { at } from '../../../src/base/assert.ts'
+import { getOrCompute } from '../../../src/base/cache.ts'
+import { escapeText } from '../../../src/base/escape-text.ts'
+import { formatList } from '../../../src/base/format-list.ts'
+import { formatCount } from '../../../src/base/quantity.ts'
+import { CommandFailure, usageError } from '../../../src/cli/failure.ts'
+import type { ClusterSurvey, SurveyedMember } from '../../../src/cli/queries/cluster-survey.ts'
+import { quantile, sortAscending } from '../../engine/statistics.ts'
+import { nodeName, WARM_UP_MS } from '../../scenarios/built-in/cluster.ts'
+import { formatParagraph } from '../text-layout.ts'
 
 export interface ClusterModel {
   readonly text: string

@@ -1,15 +1,15 @@
 /** The output of `murmur simulate cluster`: one row for each choice of settings, and how to apply it. */
-import { command, msg, renderMessage } from '../../../src/base/message.js'
-import { flagName } from '../../../src/base/settings.js'
-import { createColours, type CommandContext } from '../../../src/cli/command-context.js'
-import { isDetectorSetting } from '../../../src/cluster/detector-overrides.js'
-import { DEFAULT_VARIANT } from '../../protocols/configurations.js'
-import { getMeasure, type MeasureName } from '../../scenarios/measures/declarations.js'
-import { formatMeasureValue, UNFINISHED } from '../../scenarios/measures/labels.js'
-import { describeSweepBound } from '../false-alarm-bound.js'
-import { formatParameter, formatParameterValue, getParameterLabel } from '../parameters.js'
-import type { RunGroup } from '../sweep/tally.js'
-import { formatDefinitions, formatIndentedTable, formatParagraph } from '../text-layout.js'
+import { command, msg, renderMessage } from '../../../src/base/message.ts'
+import { flagName } from '../../../src/base/settings.ts'
+import { createColours, type CommandContext } from '../../../src/cli/command-context.ts'
+import { isDetectorSetting } from '../../../src/cluster/detector-overrides.ts'
+import { DEFAULT_VARIANT } from '../../protocols/configurations.ts'
+import { getMeasure, type MeasureName } from '../../scenarios/measures/declarations.ts'
+import { formatMeasureValue, UNFINISHED } from '../../scenarios/measures/labels.ts'
+import { describeSweepBound } from '../false-alarm-bound.ts'
+import { formatParameter, formatParameterValue, getParameterLabel } from '../parameters.ts'
+import type { RunGroup } from '../sweep/tally.ts'
+import { formatDefinitions, formatIndentedTable, formatParagraph } from '../text-layout.ts'
 
 /** The profile and every gossip setting in force, as text without units. */
 export type PresentSettings = Readonly<Record<string, string>>

@@ -1,8 +1,8 @@
 /** Reads a list of edges as networkx, SNAP and spreadsheets write it. It knows no scenario. */
-import { at } from '../../../src/base/assert.js'
-import type { Edge } from '../../engine/graph.js'
-import { NUMBER, readLines, refuseLine, splitCells, type Delimiter, type Line } from './lines.js'
-import { StrayLines } from './stray-lines.js'
+import { at } from '../../../src/base/assert.ts'
+import type { Edge } from '../../engine/graph.ts'
+import { NUMBER, readLines, refuseLine, splitCells, type Delimiter, type Line } from './lines.ts'
+import { StrayLines } from './stray-lines.ts'
 
 export const MAX_EDGE_FILE_BYTES = 64 * 1024 * 1024
 

@@ -1,12 +1,12 @@
 /** Decides which node of a scenario each ID of a file of edges stands for. */
-import { at } from '../../../src/base/assert.js'
-import { compareNatural } from '../../../src/base/natural-order.js'
-import { formatCount } from '../../../src/base/quantity.js'
-import { Graph, type Edge } from '../../engine/graph.js'
-import { nodeName } from '../../scenarios/built-in/cluster.js'
-import { MAX_LIGHT_NODES } from '../../scenarios/built-in/named.js'
-import { parseEdgeList, type EdgeList } from './edge-list.js'
-import { describeRenaming, refuseLine, toDistinctNames, toName } from './lines.js'
+import { at } from '../../../src/base/assert.ts'
+import { compareNatural } from '../../../src/base/natural-order.ts'
+import { formatCount } from '../../../src/base/quantity.ts'
+import { Graph, type Edge } from '../../engine/graph.ts'
+import { nodeName } from '../../scenarios/built-in/cluster.ts'
+import { MAX_LIGHT_NODES } from '../../scenarios/built-in/named.ts'
+import { parseEdgeList, type EdgeList } from './edge-list.ts'
+import { describeRenaming, refuseLine, toDistinctNames, toName } from './lines.ts'
 
 export interface FileGraph {
   /** The names of the scenario's nodes, in their order. */

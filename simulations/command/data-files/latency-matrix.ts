@@ -1,10 +1,10 @@
 /** Turns a table of measured times into the delays between datacenters. */
-import { at } from '../../../src/base/assert.js'
-import { formatCount } from '../../../src/base/quantity.js'
-import type { LinkOverride } from '../../engine/links.js'
-import type { PlannedNode } from '../../engine/scenario.js'
-import { describeRenaming, refuseLine, toDistinctNames } from './lines.js'
-import { NOT_MEASURED, parseMatrixTable, type MatrixRow } from './matrix-table.js'
+import { at } from '../../../src/base/assert.ts'
+import { formatCount } from '../../../src/base/quantity.ts'
+import type { LinkOverride } from '../../engine/links.ts'
+import type { PlannedNode } from '../../engine/scenario.ts'
+import { describeRenaming, refuseLine, toDistinctNames } from './lines.ts'
+import { NOT_MEASURED, parseMatrixTable, type MatrixRow } from './matrix-table.ts'
 
 export const MAX_MATRIX_FILE_BYTES = 4 * 1024 * 1024
 export const MAX_LATENCY_MS = 60_000

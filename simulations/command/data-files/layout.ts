@@ -1,15 +1,15 @@
 /** Lays out the nodes of a scenario file, with the files of edges and of latencies that it names. */
 import { resolve } from 'node:path'
-import { at } from '../../../src/base/assert.js'
-import { errorMessage } from '../../../src/base/error-details.js'
-import type { PlannedNode, Scenario } from '../../engine/scenario.js'
-import { createNodes } from '../../scenarios/built-in/cluster.js'
-import type { FileProblem } from '../file-problems.js'
-import type { GossipScenarioFile } from '../scenario-schema.js'
-import { MAX_EDGE_FILE_BYTES } from './edge-list.js'
-import { parseGraph } from './graph-nodes.js'
-import { MAX_MATRIX_FILE_BYTES, parseLatencyMatrix, toLinks } from './latency-matrix.js'
-import { readText } from './lines.js'
+import { at } from '../../../src/base/assert.ts'
+import { errorMessage } from '../../../src/base/error-details.ts'
+import type { PlannedNode, Scenario } from '../../engine/scenario.ts'
+import { createNodes } from '../../scenarios/built-in/cluster.ts'
+import type { FileProblem } from '../file-problems.ts'
+import type { GossipScenarioFile } from '../scenario-schema.ts'
+import { MAX_EDGE_FILE_BYTES } from './edge-list.ts'
+import { parseGraph } from './graph-nodes.ts'
+import { MAX_MATRIX_FILE_BYTES, parseLatencyMatrix, toLinks } from './latency-matrix.ts'
+import { readText } from './lines.ts'
 
 /** The nodes, their graph, and the links that their latencies give. */
 export interface Layout extends Pick<Scenario, 'nodes' | 'graph' | 'links'> {

@@ -1,8 +1,8 @@
 /** What the files that a scenario names have in common: lines, cells, and names in any script. */
 import { readFileSync, statSync } from 'node:fs'
-import { truncateText } from '../../../src/base/escape-text.js'
-import { decodeTextFile } from '../../../src/client/text-encoding.js'
-import { parseCsv } from '../../../src/features/kv/cli/rows/csv.js'
+import { truncateText } from '../../../src/base/escape-text.ts'
+import { decodeTextFile } from '../../../src/client/text-encoding.ts'
+import { parseCsv } from '../../../src/features/kv/cli/rows/csv.ts'
 
 export interface Line {
   readonly number: number

@@ -1,7 +1,7 @@
 /** Finds the names and the cells of a square table of times, however it was saved. */
-import { at } from '../../../src/base/assert.js'
-import { formatCount } from '../../../src/base/quantity.js'
-import { readLines, refuseLine, splitCells, toName, type Delimiter, type Line } from './lines.js'
+import { at } from '../../../src/base/assert.ts'
+import { formatCount } from '../../../src/base/quantity.ts'
+import { readLines, refuseLine, splitCells, toName, type Delimiter, type Line } from './lines.ts'
 
 export interface MatrixRow {
   readonly line: Line

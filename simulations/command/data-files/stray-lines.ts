@@ -1,5 +1,5 @@
 /** Finds a line of units, totals or missing values among the edges, which would add false nodes. */
-import { NUMBER, refuseLine, type Line } from './lines.js'
+import { NUMBER, refuseLine, type Line } from './lines.ts'
 
 /** A column with more distinct words mixes words and numbers by design, as hexadecimal IDs do. */
 const MAX_STRAY_WORDS = 3

@@ -1,28 +1,28 @@
 /** Runs simulations and sweeps for programs, with the same results as `murmur simulate`. */
-import { assertDefined, at } from '../../../src/base/assert.js'
-import { ignoresSetting } from '../../protocols/configurations.js'
-import { collectOwnMeasures } from '../../scenarios/measures/declarations.js'
-import type { Summary } from '../../scenarios/measures/summary.js'
-import { getClusterSize } from '../../engine/scenario.js'
-import { estimateMemory, findMemoryProblem, maxConcurrentRuns, shortenToScope } from '../memory.js'
-import { estimateWork, executeBatch, type RunBatch } from '../runner/runner.js'
-import { createRunTask, findProtocolProblem, type RunResult, type RunTask } from '../runner/task.js'
-import { toSeriesLines, type SeriesLine } from '../series.js'
-import { GroupTally } from '../sweep/tally.js'
+import { assertDefined, at } from '../../../src/base/assert.ts'
+import { ignoresSetting } from '../../protocols/configurations.ts'
+import { collectOwnMeasures } from '../../scenarios/measures/declarations.ts'
+import type { Summary } from '../../scenarios/measures/summary.ts'
+import { getClusterSize } from '../../engine/scenario.ts'
+import { estimateMemory, findMemoryProblem, maxConcurrentRuns, shortenToScope } from '../memory.ts'
+import { estimateWork, executeBatch, type RunBatch } from '../runner/runner.ts'
+import { createRunTask, findProtocolProblem, type RunResult, type RunTask } from '../runner/task.ts'
+import { toSeriesLines, type SeriesLine } from '../series.ts'
+import { GroupTally } from '../sweep/tally.ts'
 import {
   rejectUnknownFields,
   resolveProtocolChoice,
   resolveScenario,
   resolveScope,
   type ResolvedProtocol,
-} from './resolve.js'
+} from './resolve.ts'
 import type {
   ParameterSweepOptions,
   ParameterValues,
   SimulationOptions,
   SimulationResult,
   SweepGroup,
-} from './types.js'
+} from './types.ts'
 
 const SHARED_FIELDS = [
   'scenario',

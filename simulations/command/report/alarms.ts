@@ -1,9 +1,9 @@
 /** Plots false alarms by protocol variant, which shows what each feature contributes. */
 import * as Plot from '@observablehq/plot'
-import type { SimulationPlan } from '../plan.js'
-import type { VariantResult } from '../run-plan.js'
-import { palette, type Drawing } from './drawing.js'
-import { getProtocolStyle } from './protocol-style.js'
+import type { SimulationPlan } from '../plan.ts'
+import type { VariantResult } from '../run-plan.ts'
+import { palette, type Drawing } from './drawing.ts'
+import { getProtocolStyle } from './protocol-style.ts'
 
 export function plotFalseAlarms(
   { figure }: SimulationPlan,

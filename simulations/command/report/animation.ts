@@ -1,13 +1,13 @@
 /** The animation that opens a report: who told whom of an update, for two protocols side by side. */
-import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
-import { UPDATE_NAMES } from '../../scenarios/measures/declarations.js'
-import type { Propagation, UpdateKind } from '../../scenarios/measures/propagation.js'
-import { selectApplicable, type VariantResult } from '../run-plan.js'
-import type { Datum } from './drawing.js'
-import { placeOnGraph, type GraphDrawing } from './graph-layout.js'
-import { renderFigureCard, renderPlayerControls } from './html.js'
-import { getProtocolStyle } from './protocol-style.js'
-import { layOutSpread } from './spread-layout.js'
+import { escapeXml } from '../../../src/features/common/core/markup/svg.ts'
+import { UPDATE_NAMES } from '../../scenarios/measures/declarations.ts'
+import type { Propagation, UpdateKind } from '../../scenarios/measures/propagation.ts'
+import { selectApplicable, type VariantResult } from '../run-plan.ts'
+import type { Datum } from './drawing.ts'
+import { placeOnGraph, type GraphDrawing } from './graph-layout.ts'
+import { renderFigureCard, renderPlayerControls } from './html.ts'
+import { getProtocolStyle } from './protocol-style.ts'
+import { layOutSpread } from './spread-layout.ts'
 
 /** Limits the page to about 2 MB. */
 const MAX_DOTS = 15_000

@@ -4,11 +4,11 @@
  */
 import * as Plot from '@observablehq/plot'
 import { parseHTML } from 'linkedom'
-import { escapeText } from '../../../src/base/escape-text.js'
-import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
-import { wrapWithUnits } from '../text-layout.js'
-import { drawMarkers } from './curve-styles.js'
-import { palette, type Chart, type LegendEntry } from './drawing.js'
+import { escapeText } from '../../../src/base/escape-text.ts'
+import { escapeXml } from '../../../src/features/common/core/markup/svg.ts'
+import { wrapWithUnits } from '../text-layout.ts'
+import { drawMarkers } from './curve-styles.ts'
+import { palette, type Chart, type LegendEntry } from './drawing.ts'
 
 export const WIDE_PLOT_PX = 760
 /** What a card of the report leaves of a screen of 390 pixels. */

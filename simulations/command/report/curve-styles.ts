@@ -1,9 +1,9 @@
 /** Gives the curves of one plot colours and markers that tell them apart, also in greyscale. */
 import * as Plot from '@observablehq/plot'
-import { at } from '../../../src/base/assert.js'
-import type { VariantResult } from '../run-plan.js'
-import { palette, type CurveStyle, type LegendEntry } from './drawing.js'
-import { getProtocolStyle, SHAPES } from './protocol-style.js'
+import { at } from '../../../src/base/assert.ts'
+import type { VariantResult } from '../run-plan.ts'
+import { palette, type CurveStyle, type LegendEntry } from './drawing.ts'
+import { getProtocolStyle, SHAPES } from './protocol-style.ts'
 
 /** Mid-tones, as for the protocols. Their number shares no factor with that of the markers. */
 const COLOURS = [

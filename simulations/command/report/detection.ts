@@ -1,9 +1,9 @@
 /** Plots how long each survivor took to detect a crash, by protocol variant. */
 import * as Plot from '@observablehq/plot'
-import { formatMeasureValue, UNFINISHED } from '../../scenarios/measures/labels.js'
-import type { VariantResult } from '../run-plan.js'
-import { palette, type Drawing } from './drawing.js'
-import { getProtocolStyle } from './protocol-style.js'
+import { formatMeasureValue, UNFINISHED } from '../../scenarios/measures/labels.ts'
+import type { VariantResult } from '../run-plan.ts'
+import { palette, type Drawing } from './drawing.ts'
+import { getProtocolStyle } from './protocol-style.ts'
 
 /** More ticks would merge into a solid bar. */
 const MAX_TICKS_PER_ROW = 120

@@ -1,16 +1,16 @@
 /** Creates all non-empty plots of a simulation. */
-import type { PlotKind } from '../../scenarios/built-in/named.js'
-import type { SimulationPlan } from '../plan.js'
-import { selectApplicable, type VariantResult } from '../run-plan.js'
-import { plotFalseAlarms } from './alarms.js'
-import { plotDetectionTimes } from './detection.js'
-import type { Drawing } from './drawing.js'
-import { plotPropagation } from './infection.js'
-import { plotOwnMeasures } from './own-measures.js'
-import { plotPhi } from './phi.js'
-import { plotEpochs, plotOwnership } from './ring-plots.js'
-import { plotDistinctTables } from './tables.js'
-import { plotTraffic } from './traffic.js'
+import type { PlotKind } from '../../scenarios/built-in/named.ts'
+import type { SimulationPlan } from '../plan.ts'
+import { selectApplicable, type VariantResult } from '../run-plan.ts'
+import { plotFalseAlarms } from './alarms.ts'
+import { plotDetectionTimes } from './detection.ts'
+import type { Drawing } from './drawing.ts'
+import { plotPropagation } from './infection.ts'
+import { plotOwnMeasures } from './own-measures.ts'
+import { plotPhi } from './phi.ts'
+import { plotEpochs, plotOwnership } from './ring-plots.ts'
+import { plotDistinctTables } from './tables.ts'
+import { plotTraffic } from './traffic.ts'
 
 /** @returns undefined if there is nothing to show */
 type PlotFunction = (plan: SimulationPlan, results: readonly VariantResult[]) => Drawing | undefined

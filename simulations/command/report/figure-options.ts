@@ -1,9 +1,9 @@
 /** Gives a chart the labels and ranges that the user has chosen for `--figure`. */
 import * as Plot from '@observablehq/plot'
-import { formatCount } from '../../../src/base/quantity.js'
-import type { AxisRange, FigureOptions } from '../options.js'
-import { createDocument } from './chart.js'
-import type { Chart } from './drawing.js'
+import { formatCount } from '../../../src/base/quantity.ts'
+import type { AxisRange, FigureOptions } from '../options.ts'
+import { createDocument } from './chart.ts'
+import type { Chart } from './drawing.ts'
 
 type Axis = 'x' | 'y'
 

@@ -1,17 +1,17 @@
 /** `--figure`: writes a plot to a file, as SVG for light and dark pages, or as PDF for print. */
-import { themeVariablesCss } from '../../../src/features/common/core/markup/theme.js'
-import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
-import { escapeText } from '../../../src/base/escape-text.js'
-import type { CommandContext } from '../../../src/cli/command-context.js'
-import { CommandFailure } from '../../../src/cli/failure.js'
-import { flagName } from '../../../src/base/settings.js'
-import { shellQuote } from '../../../src/base/shell-quote.js'
-import { FIGURE_OPTIONS, type FigureOptions } from '../options.js'
-import { warn } from '../ignored-input.js'
-import { toFigureFile, writeOutputFile } from '../output-files.js'
-import { renderChart, WIDE_PLOT_PX } from './chart.js'
-import type { Drawing } from './drawing.js'
-import { applyFigureOptions } from './figure-options.js'
+import { themeVariablesCss } from '../../../src/features/common/core/markup/theme.ts'
+import { escapeXml } from '../../../src/features/common/core/markup/svg.ts'
+import { escapeText } from '../../../src/base/escape-text.ts'
+import type { CommandContext } from '../../../src/cli/command-context.ts'
+import { CommandFailure } from '../../../src/cli/failure.ts'
+import { flagName } from '../../../src/base/settings.ts'
+import { shellQuote } from '../../../src/base/shell-quote.ts'
+import { FIGURE_OPTIONS, type FigureOptions } from '../options.ts'
+import { warn } from '../ignored-input.ts'
+import { toFigureFile, writeOutputFile } from '../output-files.ts'
+import { renderChart, WIDE_PLOT_PX } from './chart.ts'
+import type { Drawing } from './drawing.ts'
+import { applyFigureOptions } from './figure-options.ts'
 
 interface FigureSource {
   readonly command: string
@@ -49,7 +49,7 @@ export async function writeFigure(
       `the font of a PDF lacks ${letter}, so the plot is in ${escapeText(file)}.svg.`,
     )
   }
-  const { renderPdf } = await import('./pdf.js')
+  const { renderPdf } = await import('./pdf.ts')
   return writeOutputFile(file, await renderPdf(svg, drawing.title, command), context)
 }
 

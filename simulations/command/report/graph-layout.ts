@@ -1,10 +1,10 @@
 /** Draws a small graph as it is, for the animation of an update that spreads on it. */
-import { at } from '../../../src/base/assert.js'
-import type { Millis } from '../../../src/base/machine.js'
-import { countGridColumns, Graph, type PlannedGraph } from '../../engine/graph.js'
-import type { Scenario } from '../../engine/scenario.js'
-import { getExpectedUpdates } from '../../scenarios/measures/announce.js'
-import type { Spread } from './spread-player.js'
+import { at } from '../../../src/base/assert.ts'
+import type { Millis } from '../../../src/base/machine.ts'
+import { countGridColumns, Graph, type PlannedGraph } from '../../engine/graph.ts'
+import type { Scenario } from '../../engine/scenario.ts'
+import { getExpectedUpdates } from '../../scenarios/measures/announce.ts'
+import type { Spread } from './spread-player.ts'
 
 /** A larger graph is drawn as the tree of who told whom. */
 const MAX_NODES = 400

@@ -1,10 +1,10 @@
 /** HTML building blocks of a report. */
-import { renderHtmlPage, renderCard } from '../../../src/features/common/core/markup/html.js'
-import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
-import { formatCsvLine } from '../series.js'
-import { NARROW_PLOT_PX, renderChart, WIDE_PLOT_PX } from './chart.js'
-import type { Drawing } from './drawing.js'
-import { createPageScript } from './page-script.js'
+import { renderHtmlPage, renderCard } from '../../../src/features/common/core/markup/html.ts'
+import { escapeXml } from '../../../src/features/common/core/markup/svg.ts'
+import { formatCsvLine } from '../series.ts'
+import { NARROW_PLOT_PX, renderChart, WIDE_PLOT_PX } from './chart.ts'
+import type { Drawing } from './drawing.ts'
+import { createPageScript } from './page-script.ts'
 
 type Tone = 'ok' | 'warn' | 'bad'
 

@@ -1,13 +1,13 @@
 /** Plots how an update spreads with each protocol, next to the epidemic model of the first. */
 import * as Plot from '@observablehq/plot'
-import { at } from '../../../src/base/assert.js'
-import type { CoverageSample } from '../../scenarios/measures/epidemic.js'
-import type { Propagation } from '../../scenarios/measures/propagation.js'
-import { findTheory } from '../../scenarios/measures/theory.js'
-import type { SimulationPlan } from '../plan.js'
-import { selectApplicable, type VariantResult } from '../run-plan.js'
-import { drawMarkers, pickMarkedPoints, styleResults } from './curve-styles.js'
-import type { Chart, Drawing } from './drawing.js'
+import { at } from '../../../src/base/assert.ts'
+import type { CoverageSample } from '../../scenarios/measures/epidemic.ts'
+import type { Propagation } from '../../scenarios/measures/propagation.ts'
+import { findTheory } from '../../scenarios/measures/theory.ts'
+import type { SimulationPlan } from '../plan.ts'
+import { selectApplicable, type VariantResult } from '../run-plan.ts'
+import { drawMarkers, pickMarkedPoints, styleResults } from './curve-styles.ts'
+import type { Chart, Drawing } from './drawing.ts'
 
 /** The first of these kinds of update that the run has is plotted. */
 const PLOTTED_UPDATES = [

@@ -1,15 +1,15 @@
 /** Plots the measures of custom protocols over time. */
 import * as Plot from '@observablehq/plot'
-import { maximum } from '../../engine/statistics.js'
-import { chooseTimeUnit } from '../../scenarios/measures/labels.js'
-import { capitalize } from '../conclusion.js'
-import type { VariantResult } from '../run-plan.js'
-import { toSeriesLines } from '../series.js'
-import { getGroupMeasure, GroupTally, type RunGroup } from '../sweep/tally.js'
-import { drawMarkers, pickMarkedPoints } from './curve-styles.js'
-import type { Drawing } from './drawing.js'
-import { describeMeans, groupIntoCurves } from './sweep-points.js'
-import { formatTick } from './timeline.js'
+import { maximum } from '../../engine/statistics.ts'
+import { chooseTimeUnit } from '../../scenarios/measures/labels.ts'
+import { capitalize } from '../conclusion.ts'
+import type { VariantResult } from '../run-plan.ts'
+import { toSeriesLines } from '../series.ts'
+import { getGroupMeasure, GroupTally, type RunGroup } from '../sweep/tally.ts'
+import { drawMarkers, pickMarkedPoints } from './curve-styles.ts'
+import type { Drawing } from './drawing.ts'
+import { describeMeans, groupIntoCurves } from './sweep-points.ts'
+import { formatTick } from './timeline.ts'
 
 /** The axis is logarithmic if the values are positive, and span more than this factor. */
 const LOG_SCALE_RATIO = 1000

@@ -2,9 +2,9 @@
  * The browser script of a report: it saves plots as SVG and PNG, and plays the animations. It is a
  * string because the CLI writes reports without a bundler.
  */
-import { themeVariablesCss, lightThemeCss } from '../../../src/features/common/core/markup/theme.js'
-import { HEADING_HEIGHT_PX } from './figure.js'
-import { createPlayerScript } from './spread-player.js'
+import { themeVariablesCss, lightThemeCss } from '../../../src/features/common/core/markup/theme.ts'
+import { HEADING_HEIGHT_PX } from './figure.ts'
+import { createPlayerScript } from './spread-player.ts'
 
 export function createPageScript(): string {
   const colours = JSON.stringify({ svg: themeVariablesCss('svg'), png: lightThemeCss('svg') })

@@ -2,28 +2,28 @@
  * `--report`: a self-contained HTML page with the scenario's question, its answer, measurements,
  * plots, settings, and the command that reproduces it.
  */
-import { at } from '../../../src/base/assert.js'
-import { renderCard } from '../../../src/features/common/core/markup/html.js'
-import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
+import { at } from '../../../src/base/assert.ts'
+import { renderCard } from '../../../src/features/common/core/markup/html.ts'
+import { escapeXml } from '../../../src/features/common/core/markup/svg.ts'
 import {
   collectOwnMeasures,
   getMeasure,
   measureDeclarations,
-} from '../../scenarios/measures/declarations.js'
+} from '../../scenarios/measures/declarations.ts'
 import {
   selectComparisonColumns,
   formatMeasure,
   isUnfinished,
-} from '../../scenarios/measures/labels.js'
-import { describeAnswer, describeDataLoss } from '../conclusion.js'
-import { listChangedSettings } from '../../engine/scenario.js'
-import { describeRunConditions } from '../conditions.js'
-import type { SimulateJson } from '../outcome.js'
-import { formatParameterValue, getParameterLabel } from '../parameters.js'
-import type { SimulationPlan } from '../plan.js'
-import { listWarnings, type VariantResult } from '../run-plan.js'
-import { formatViolationCount, MAX_PRINTED_VIOLATIONS } from '../summary-table.js'
-import { createPlots } from './drawings.js'
+} from '../../scenarios/measures/labels.ts'
+import { describeAnswer, describeDataLoss } from '../conclusion.ts'
+import { listChangedSettings } from '../../engine/scenario.ts'
+import { describeRunConditions } from '../conditions.ts'
+import type { SimulateJson } from '../outcome.ts'
+import { formatParameterValue, getParameterLabel } from '../parameters.ts'
+import type { SimulationPlan } from '../plan.ts'
+import { listWarnings, type VariantResult } from '../run-plan.ts'
+import { formatViolationCount, MAX_PRINTED_VIOLATIONS } from '../summary-table.ts'
+import { createPlots } from './drawings.ts'
 import {
   renderPlotCard,
   renderConditions,
@@ -32,8 +32,8 @@ import {
   renderReportHtml,
   renderTableRow,
   type ReportHead,
-} from './html.js'
-import { renderReplay } from './replay.js'
+} from './html.ts'
+import { renderReplay } from './replay.ts'
 
 export function renderReport(
   plan: SimulationPlan,

@@ -1,8 +1,8 @@
 /** Plots a reproduced experiment: the measured column of its table next to the published one. */
 import * as Plot from '@observablehq/plot'
-import type { PaperComparison, Paper } from '../../scenarios/papers/paper.js'
-import { palette, type Chart, type Drawing } from './drawing.js'
-import { createValueAxis, type ValueAxis } from './value-axis.js'
+import type { PaperComparison, Paper } from '../../scenarios/papers/paper.ts'
+import { palette, type Chart, type Drawing } from './drawing.ts'
+import { createValueAxis, type ValueAxis } from './value-axis.ts'
 
 interface Point {
   readonly label: string

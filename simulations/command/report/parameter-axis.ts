@@ -3,10 +3,10 @@
  * labels fit. Of very many values, it labels those that are far enough apart.
  */
 import * as Plot from '@observablehq/plot'
-import { ln } from '../../../src/base/math.js'
-import { isQuantityUnit } from '../../engine/units.js'
-import { formatParameterValue, getParameterLabel, getParameterUnit } from '../parameters.js'
-import { measureText, WIDE_PLOT_PX } from './chart.js'
+import { ln } from '../../../src/base/math.ts'
+import { isQuantityUnit } from '../../engine/units.ts'
+import { formatParameterValue, getParameterLabel, getParameterUnit } from '../parameters.ts'
+import { measureText, WIDE_PLOT_PX } from './chart.ts'
 
 /** The axis is logarithmic if its largest value is at least this many times the smallest. */
 const LOG_AXIS_RATIO = 8

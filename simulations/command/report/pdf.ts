@@ -4,8 +4,8 @@
  */
 import pdfmake from 'pdfmake'
 import fonts from 'pdfmake/build/vfs_fonts.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { lightThemeCss } from '../../../src/features/common/core/markup/theme.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { lightThemeCss } from '../../../src/features/common/core/markup/theme.ts'
 
 const POINTS_PER_PIXEL = 0.75
 const MARGIN_POINTS = 4

@@ -1,7 +1,7 @@
 /** Lets a parameter of the protocols take the x axis of a plot, as an option of the scenario does. */
-import { PROTOCOL_PREFIX } from '../parameters.js'
-import type { Sweep } from '../sweep/plan.js'
-import type { RunGroup } from '../sweep/tally.js'
+import { PROTOCOL_PREFIX } from '../parameters.ts'
+import type { Sweep } from '../sweep/plan.ts'
+import type { RunGroup } from '../sweep/tally.ts'
 
 /** Without `--against`, such a parameter is the axis if nothing else varies, and all protocols sweep it. */
 export function listPlotParameters({ parameters, variants }: Sweep): readonly string[] {

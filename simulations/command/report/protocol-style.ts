@@ -1,5 +1,5 @@
 /** The colour and marker of each protocol, which are the same in every figure. */
-import { palette, type CurveStyle } from './drawing.js'
+import { palette, type CurveStyle } from './drawing.ts'
 
 export const SHAPES = ['circle', 'square', 'triangle', 'diamond', 'cross', 'star', 'wye'] as const
 

@@ -1,11 +1,11 @@
 /** Chooses the replay of a report, or says why it has none. */
-import { renderCard } from '../../../src/features/common/core/markup/html.js'
-import { getClusterSize } from '../../engine/scenario.js'
-import type { SimulationPlan } from '../plan.js'
-import type { VariantResult } from '../run-plan.js'
-import { renderAnimationSection } from './animation.js'
-import { drawGraph } from './graph-layout.js'
-import { renderRingReplay } from './ring-replay.js'
+import { renderCard } from '../../../src/features/common/core/markup/html.ts'
+import { getClusterSize } from '../../engine/scenario.ts'
+import type { SimulationPlan } from '../plan.ts'
+import type { VariantResult } from '../run-plan.ts'
+import { renderAnimationSection } from './animation.ts'
+import { drawGraph } from './graph-layout.ts'
+import { renderRingReplay } from './ring-replay.ts'
 
 /** With more nodes the dots are too small to tell apart. */
 const MAX_NODES = 3000

@@ -1,13 +1,13 @@
 /** The frames of the replay of a ring change: what each node believes at selected times. */
-import type { Millis } from '../../../src/base/machine.js'
-import type { Scenario } from '../../engine/scenario.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { Scenario } from '../../engine/scenario.ts'
 import {
   isFinalMember,
   type RecordedProposal,
   type RingNodeHistory,
   type RingRecording,
-} from '../../scenarios/measures/ring-recorder.js'
-import { findAppliedAt } from '../../scenarios/measures/ring-summary.js'
+} from '../../scenarios/measures/ring-recorder.ts'
+import { findAppliedAt } from '../../scenarios/measures/ring-summary.ts'
 
 export interface NodeView extends Pick<RingNodeHistory, 'name' | 'role'> {
   readonly isStopped: boolean

@@ -2,27 +2,27 @@
  * Draws one frame of the replay of a ring change, as two panels. Each panel is a list of SVG
  * elements, so that the replay can store an element once for all the frames that have it.
  */
-import { at } from '../../../src/base/assert.js'
-import { formatList } from '../../../src/base/format-list.js'
-import type { Millis } from '../../../src/base/machine.js'
-import { formatCount, formatSeconds } from '../../../src/base/quantity.js'
+import { at } from '../../../src/base/assert.ts'
+import { formatList } from '../../../src/base/format-list.ts'
+import type { Millis } from '../../../src/base/machine.ts'
+import { formatCount, formatSeconds } from '../../../src/base/quantity.ts'
 import {
   svgElement,
   svgRect,
   svgText,
   svgTooltip,
-} from '../../../src/features/common/core/markup/svg.js'
-import type { UnitArc } from '../../scenarios/measures/ring-data.js'
+} from '../../../src/features/common/core/markup/svg.ts'
+import type { UnitArc } from '../../scenarios/measures/ring-data.ts'
 import {
   isFinalMember,
   type RecordedEpoch,
   type RingRecording,
-} from '../../scenarios/measures/ring-recorder.js'
-import { capitalize } from '../conclusion.js'
-import { wrapWithUnits } from '../text-layout.js'
-import { pickColour } from './curve-styles.js'
-import { palette } from './drawing.js'
-import type { NodeView, RingFrame } from './ring-frames.js'
+} from '../../scenarios/measures/ring-recorder.ts'
+import { capitalize } from '../conclusion.ts'
+import { wrapWithUnits } from '../text-layout.ts'
+import { pickColour } from './curve-styles.ts'
+import { palette } from './drawing.ts'
+import type { NodeView, RingFrame } from './ring-frames.ts'
 
 export const PANEL_WIDTH_PX = 420
 export const CIRCLE_PANEL_HEIGHT_PX = 492

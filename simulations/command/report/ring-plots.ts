@@ -1,13 +1,13 @@
 /** Plots the course of a ring change, and how even the ring is before and after it. */
 import * as Plot from '@observablehq/plot'
-import { compareNatural } from '../../../src/base/natural-order.js'
-import { REBALANCE_STEPS } from '../../../src/features/common/core/rebalance-steps.js'
-import { chooseTimeUnit } from '../../scenarios/measures/labels.js'
-import { isFinalMember, type RingRecording } from '../../scenarios/measures/ring-recorder.js'
-import { findAppliedAt } from '../../scenarios/measures/ring-summary.js'
-import type { VariantResult } from '../run-plan.js'
-import { drawMarkers } from './curve-styles.js'
-import { palette, type Chart, type Drawing, type LegendEntry } from './drawing.js'
+import { compareNatural } from '../../../src/base/natural-order.ts'
+import { REBALANCE_STEPS } from '../../../src/features/common/core/rebalance-steps.ts'
+import { chooseTimeUnit } from '../../scenarios/measures/labels.ts'
+import { isFinalMember, type RingRecording } from '../../scenarios/measures/ring-recorder.ts'
+import { findAppliedAt } from '../../scenarios/measures/ring-summary.ts'
+import type { VariantResult } from '../run-plan.ts'
+import { drawMarkers } from './curve-styles.ts'
+import { palette, type Chart, type Drawing, type LegendEntry } from './drawing.ts'
 
 /** One node's part in a step of the change. */
 interface Moment {

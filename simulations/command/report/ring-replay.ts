@@ -2,12 +2,12 @@
  * The replay that opens the report of a ring change. All its frames are drawn in advance, and the
  * page's script only shows and hides elements. Without a script, the page shows the last frame.
  */
-import { getOrCompute } from '../../../src/base/cache.js'
-import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
-import type { Scenario } from '../../engine/scenario.js'
-import type { RingRecording } from '../../scenarios/measures/ring-recorder.js'
-import { renderFigureCard, renderPlayerControls } from './html.js'
-import { createRingFrames } from './ring-frames.js'
+import { getOrCompute } from '../../../src/base/cache.ts'
+import { escapeXml } from '../../../src/features/common/core/markup/svg.ts'
+import type { Scenario } from '../../engine/scenario.ts'
+import type { RingRecording } from '../../scenarios/measures/ring-recorder.ts'
+import { renderFigureCard, renderPlayerControls } from './html.ts'
+import { createRingFrames } from './ring-frames.ts'
 import {
   CIRCLE_PANEL_HEIGHT_PX,
   describeFrame,
@@ -16,7 +16,7 @@ import {
   formatFrameTime,
   measureListPanel,
   PANEL_WIDTH_PX,
-} from './ring-picture.js'
+} from './ring-picture.ts'
 
 const CAPTION =
   'Each dot is a node, in the colour of the epoch that it holds. Each inner band is a ring that ' +

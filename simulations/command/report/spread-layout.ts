@@ -2,10 +2,10 @@
  * Lays out the spread of an update as a tree of who told whom. The node that the update is about is
  * at the centre, and each hop leads one ring further out.
  */
-import { at } from '../../../src/base/assert.js'
-import { exp, ln } from '../../../src/base/math.js'
-import type { Propagation } from '../../scenarios/measures/propagation.js'
-import type { Spread, SpreadNode } from './spread-player.js'
+import { at } from '../../../src/base/assert.ts'
+import { exp, ln } from '../../../src/base/math.ts'
+import type { Propagation } from '../../scenarios/measures/propagation.ts'
+import type { Spread, SpreadNode } from './spread-player.ts'
 
 interface TreeNode {
   readonly name: string

@@ -1,8 +1,8 @@
 /** Plots every run of a sweep, with one row for each combination of values and protocol. */
 import * as Plot from '@observablehq/plot'
-import { describeGroup } from '../sweep/sweep-text.js'
-import type { Drawing } from './drawing.js'
-import { getProtocolStyle } from './protocol-style.js'
+import { describeGroup } from '../sweep/sweep-text.ts'
+import type { Drawing } from './drawing.ts'
+import { getProtocolStyle } from './protocol-style.ts'
 import {
   clampIntervals,
   createMeasureAxis,
@@ -10,7 +10,7 @@ import {
   toDataRows,
   type MeasurePlotInput,
   type SweepPoint,
-} from './sweep-points.js'
+} from './sweep-points.ts'
 
 export function plotDistribution(input: MeasurePlotInput): Drawing {
   const { title, points } = input

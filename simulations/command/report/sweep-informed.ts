@@ -1,12 +1,12 @@
 /** Plots the mean fraction of informed nodes over time, beside each protocol's model. */
 import * as Plot from '@observablehq/plot'
-import type { InformedSample } from '../../scenarios/measures/informed.js'
-import type { Theory } from '../../scenarios/measures/theory.js'
-import { formatParameter } from '../parameters.js'
-import type { RunGroup } from '../sweep/tally.js'
-import { drawMarkers, pickMarkedPoints } from './curve-styles.js'
-import type { Drawing } from './drawing.js'
-import { groupIntoCurves, type Curve } from './sweep-points.js'
+import type { InformedSample } from '../../scenarios/measures/informed.ts'
+import type { Theory } from '../../scenarios/measures/theory.ts'
+import { formatParameter } from '../parameters.ts'
+import type { RunGroup } from '../sweep/tally.ts'
+import { drawMarkers, pickMarkedPoints } from './curve-styles.ts'
+import type { Drawing } from './drawing.ts'
+import { groupIntoCurves, type Curve } from './sweep-points.ts'
 
 const HEIGHT_PX = 300
 const TICKS_MS = [0.1, 1, 10, 100, 1000, 10_000, 100_000]

@@ -2,17 +2,17 @@
  * The HTML report of a sweep: the distributions as plots and tables, and the command that
  * reproduces the sweep.
  */
-import { formatCount } from '../../../src/base/quantity.js'
-import { renderCard } from '../../../src/features/common/core/markup/html.js'
-import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
-import { DEFAULT_VARIANT } from '../../protocols/configurations.js'
-import { formatMeasureValue } from '../../scenarios/measures/labels.js'
-import { describeSweepConditions } from '../conditions.js'
-import { formatParameterValue, getParameterLabel } from '../parameters.js'
-import type { SimulationPlan } from '../plan.js'
-import type { VariantResult } from '../run-plan.js'
-import { describeLeaders } from '../sweep/leaders.js'
-import type { Sweep, SweepOutcome } from '../sweep/plan.js'
+import { formatCount } from '../../../src/base/quantity.ts'
+import { renderCard } from '../../../src/features/common/core/markup/html.ts'
+import { escapeXml } from '../../../src/features/common/core/markup/svg.ts'
+import { DEFAULT_VARIANT } from '../../protocols/configurations.ts'
+import { formatMeasureValue } from '../../scenarios/measures/labels.ts'
+import { describeSweepConditions } from '../conditions.ts'
+import { formatParameterValue, getParameterLabel } from '../parameters.ts'
+import type { SimulationPlan } from '../plan.ts'
+import type { VariantResult } from '../run-plan.ts'
+import { describeLeaders } from '../sweep/leaders.ts'
+import type { Sweep, SweepOutcome } from '../sweep/plan.ts'
 import {
   describeUnfinished,
   describeGroup,
@@ -22,8 +22,8 @@ import {
   selectMeasures,
   MEAN_HEADERS,
   formatMeanCells,
-} from '../sweep/sweep-text.js'
-import { describeResult, getGroupMeasure, type RunGroup } from '../sweep/tally.js'
+} from '../sweep/sweep-text.ts'
+import { describeResult, getGroupMeasure, type RunGroup } from '../sweep/tally.ts'
 import {
   renderConditions,
   renderPlotCard,
@@ -33,9 +33,9 @@ import {
   renderTableRow,
   renderWideTable,
   type ReportHead,
-} from './html.js'
-import { renderReplay } from './replay.js'
-import { createSweepPlots } from './sweep-drawings.js'
+} from './html.ts'
+import { renderReplay } from './replay.ts'
+import { createSweepPlots } from './sweep-drawings.ts'
 
 /** What the runs of a sweep yield besides their measures. */
 export interface SweepDetails {

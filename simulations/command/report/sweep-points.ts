@@ -1,21 +1,21 @@
 /** What the plots of a sweep have in common: their points, the styles of curves, and labels. */
-import { assertDefined, at } from '../../../src/base/assert.js'
-import { DEFAULT_VARIANT } from '../../protocols/configurations.js'
-import { getMeasure, type MeasureUnit } from '../../scenarios/measures/declarations.js'
-import { chooseTimeUnit } from '../../scenarios/measures/labels.js'
-import { capitalize } from '../conclusion.js'
-import { formatParameter, getParameterLabel } from '../parameters.js'
-import { describeUnfinishedGroups } from '../sweep/sweep-text.js'
+import { assertDefined, at } from '../../../src/base/assert.ts'
+import { DEFAULT_VARIANT } from '../../protocols/configurations.ts'
+import { getMeasure, type MeasureUnit } from '../../scenarios/measures/declarations.ts'
+import { chooseTimeUnit } from '../../scenarios/measures/labels.ts'
+import { capitalize } from '../conclusion.ts'
+import { formatParameter, getParameterLabel } from '../parameters.ts'
+import { describeUnfinishedGroups } from '../sweep/sweep-text.ts'
 import {
   describeResult,
   getGroupMeasure,
   toStatisticsColumns,
   type Distribution,
   type RunGroup,
-} from '../sweep/tally.js'
-import { assignStyles } from './curve-styles.js'
-import type { Datum, LegendEntry } from './drawing.js'
-import { createValueAxis, type ValueAxis } from './value-axis.js'
+} from '../sweep/tally.ts'
+import { assignStyles } from './curve-styles.ts'
+import type { Datum, LegendEntry } from './drawing.ts'
+import { createValueAxis, type ValueAxis } from './value-axis.ts'
 
 /** The distribution of one measure in one group of runs, in the unit of the plot. */
 export interface SweepPoint extends Distribution {

@@ -3,13 +3,13 @@
  * differ only in one list of values: the protocol's own, or else the first of the sweep.
  */
 import * as Plot from '@observablehq/plot'
-import { CommandFailure } from '../../../src/cli/failure.js'
-import { OWN_PREFIX } from '../../protocols/custom/own-measures.js'
-import { formatParameter, formatParameterValue, getParameterLabel } from '../parameters.js'
-import type { Sweep } from '../sweep/plan.js'
-import type { RunGroup } from '../sweep/tally.js'
-import { drawMarkers } from './curve-styles.js'
-import type { Drawing } from './drawing.js'
+import { CommandFailure } from '../../../src/cli/failure.ts'
+import { OWN_PREFIX } from '../../protocols/custom/own-measures.ts'
+import { formatParameter, formatParameterValue, getParameterLabel } from '../parameters.ts'
+import type { Sweep } from '../sweep/plan.ts'
+import type { RunGroup } from '../sweep/tally.ts'
+import { drawMarkers } from './curve-styles.ts'
+import type { Drawing } from './drawing.ts'
 import {
   clampIntervals,
   createMeasureAxis,
@@ -19,8 +19,8 @@ import {
   type Curve,
   type MeasurePlotInput,
   type SweepPoint,
-} from './sweep-points.js'
-import type { ValueAxis } from './value-axis.js'
+} from './sweep-points.ts'
+import type { ValueAxis } from './value-axis.ts'
 
 const HEIGHT_PX = 360
 /** Leaves room for the label of a point at the edge. */

@@ -3,11 +3,11 @@
  * value of the other parameters.
  */
 import * as Plot from '@observablehq/plot'
-import type { Theory } from '../../scenarios/measures/theory.js'
-import type { RunGroup } from '../sweep/tally.js'
-import { drawMarkers } from './curve-styles.js'
-import type { Drawing } from './drawing.js'
-import { createParameterAxis } from './parameter-axis.js'
+import type { Theory } from '../../scenarios/measures/theory.ts'
+import type { RunGroup } from '../sweep/tally.ts'
+import { drawMarkers } from './curve-styles.ts'
+import type { Drawing } from './drawing.ts'
+import { createParameterAxis } from './parameter-axis.ts'
 import {
   clampIntervals,
   createMeasureAxis,
@@ -17,8 +17,8 @@ import {
   type Curve,
   type MeasurePlotInput,
   type SweepPoint,
-} from './sweep-points.js'
-import type { ValueAxis } from './value-axis.js'
+} from './sweep-points.ts'
+import type { ValueAxis } from './value-axis.ts'
 
 export interface TrendOptions {
   /** The parameter on the x axis. */

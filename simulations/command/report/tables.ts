@@ -1,10 +1,10 @@
 /** Plots the number of distinct member tables among the running nodes over time. */
 import * as Plot from '@observablehq/plot'
-import type { SimulationPlan } from '../plan.js'
-import type { VariantResult } from '../run-plan.js'
-import { drawMarkers, pickMarkedPoints, styleResults } from './curve-styles.js'
-import type { Chart, Drawing } from './drawing.js'
-import { numberedAxis, roundTicks, secondsAxis, createFaultMarks } from './timeline.js'
+import type { SimulationPlan } from '../plan.ts'
+import type { VariantResult } from '../run-plan.ts'
+import { drawMarkers, pickMarkedPoints, styleResults } from './curve-styles.ts'
+import type { Chart, Drawing } from './drawing.ts'
+import { numberedAxis, roundTicks, secondsAxis, createFaultMarks } from './timeline.ts'
 
 export function plotDistinctTables(
   plan: SimulationPlan,

@@ -1,8 +1,8 @@
 /** Shared parts of the time-series plots: the time axis, and markers for faults. */
 import * as Plot from '@observablehq/plot'
-import { getFaultDuration, getPlannedEnd, type Scenario } from '../../engine/scenario.js'
-import type { VariantResult } from '../run-plan.js'
-import { palette } from './drawing.js'
+import { getFaultDuration, getPlannedEnd, type Scenario } from '../../engine/scenario.ts'
+import type { VariantResult } from '../run-plan.ts'
+import { palette } from './drawing.ts'
 
 /** More bands would cover the plot. */
 const MAX_FAULT_BANDS = 60

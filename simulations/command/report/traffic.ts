@@ -1,11 +1,11 @@
 /** Plots the bytes per second that nodes send over time. */
 import * as Plot from '@observablehq/plot'
-import { TRAFFIC_WINDOW_MS } from '../../scenarios/measures/recorder.js'
-import type { SimulationPlan } from '../plan.js'
-import type { VariantResult } from '../run-plan.js'
-import { drawMarkers, pickMarkedPoints, styleResults } from './curve-styles.js'
-import type { Chart, Drawing } from './drawing.js'
-import { numberedAxis, roundTicks, secondsAxis, createFaultMarks } from './timeline.js'
+import { TRAFFIC_WINDOW_MS } from '../../scenarios/measures/recorder.ts'
+import type { SimulationPlan } from '../plan.ts'
+import type { VariantResult } from '../run-plan.ts'
+import { drawMarkers, pickMarkedPoints, styleResults } from './curve-styles.ts'
+import type { Chart, Drawing } from './drawing.ts'
+import { numberedAxis, roundTicks, secondsAxis, createFaultMarks } from './timeline.ts'
 
 export function plotTraffic(
   plan: SimulationPlan,

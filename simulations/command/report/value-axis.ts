@@ -3,7 +3,7 @@
  * ones stay distinguishable.
  */
 import type * as Plot from '@observablehq/plot'
-import { numberedAxis, roundTicks } from './timeline.js'
+import { numberedAxis, roundTicks } from './timeline.ts'
 
 /** The axis is logarithmic if the largest value exceeds the smallest by more than this factor. */
 const LOG_SCALE_RATIO = 10

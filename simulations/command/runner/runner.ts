@@ -4,11 +4,11 @@
  */
 import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { ProtocolError } from '../../protocols/custom/custom-node.js'
-import { WorkerPool } from '../worker-pool.js'
-import { executeRun, findSecondRun, RunControl, type RunResult, type RunTask } from './task.js'
-import { WorkEstimate } from './work-estimate.js'
-import type { RunRequest, RunResponse } from './worker.js'
+import { ProtocolError } from '../../protocols/custom/custom-node.ts'
+import { WorkerPool } from '../worker-pool.ts'
+import { executeRun, findSecondRun, RunControl, type RunResult, type RunTask } from './task.ts'
+import { WorkEstimate } from './work-estimate.ts'
+import type { RunRequest, RunResponse } from './worker.ts'
 
 export interface RunBatch {
   /** The runs with their numbers. They are taken one by one, as threads become free. */

@@ -1,30 +1,30 @@
 /** One simulation run as plain data, and its execution in the current thread. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { assertDefined } from '../../../src/base/assert.js'
+import { assertDefined } from '../../../src/base/assert.ts'
 import {
   applyVariant,
   configureImplementation,
   DEFAULT_VARIANT,
   type CustomProtocolSource,
   type ProtocolVariant,
-} from '../../protocols/configurations.js'
-import { CustomProtocolRun } from '../../scenarios/custom-run.js'
-import { importProtocol } from '../../protocols/custom/import-protocol.js'
-import { findRolesByTrial } from '../../scenarios/role-trials.js'
+} from '../../protocols/configurations.ts'
+import { CustomProtocolRun } from '../../scenarios/custom-run.ts'
+import { importProtocol } from '../../protocols/custom/import-protocol.ts'
+import { findRolesByTrial } from '../../scenarios/role-trials.ts'
 import {
   MeasuredRun,
   type MeasurableRun,
   type RunMeasurements,
-} from '../../scenarios/measures/measured.js'
-import { toDeadHostMeasures, toDeadHostScenario } from '../../scenarios/dead-host.js'
-import { measuresDeadHost, type RunScope } from '../../scenarios/measures/scope.js'
-import { findBuiltInProtocol } from '../../protocols/catalogue.js'
-import { cutLinksOffGraph } from '../../scenarios/sparse-links.js'
-import { getPlannedEnd, MAX_UNSKIPPED_MS, type Scenario } from '../../engine/scenario.js'
-import { swarmChecks } from '../../swarm/gossip/checks.js'
-import { ChainCheck } from '../../swarm/ring/checkers/chain-check.js'
-import { Transcript, type TranscriptFilter } from '../../swarm/transcript.js'
-import { WorkEstimate } from './work-estimate.js'
+} from '../../scenarios/measures/measured.ts'
+import { toDeadHostMeasures, toDeadHostScenario } from '../../scenarios/dead-host.ts'
+import { measuresDeadHost, type RunScope } from '../../scenarios/measures/scope.ts'
+import { findBuiltInProtocol } from '../../protocols/catalogue.ts'
+import { cutLinksOffGraph } from '../../scenarios/sparse-links.ts'
+import { getPlannedEnd, MAX_UNSKIPPED_MS, type Scenario } from '../../engine/scenario.ts'
+import { swarmChecks } from '../../swarm/gossip/checks.ts'
+import { ChainCheck } from '../../swarm/ring/checkers/chain-check.ts'
+import { Transcript, type TranscriptFilter } from '../../swarm/transcript.ts'
+import { WorkEstimate } from './work-estimate.ts'
 
 export interface RunTask {
   /** Includes the settings of the protocol variant. */

@@ -1,12 +1,12 @@
 /** A worker thread that executes simulation runs, one at a time. */
 import { parentPort } from 'node:worker_threads'
-import { sha256 } from '../../../src/agent/system/entropy.js'
-import { Random } from '../../../src/base/random.js'
-import { setSha256Implementation } from '../../../src/cluster/record/digest.js'
-import { ProtocolError } from '../../protocols/custom/custom-node.js'
-import { MeasuredRun } from '../../scenarios/measures/measured.js'
-import { convergenceScenario } from '../../scenarios/built-in/convergence.js'
-import { executeRun, RunControl, type RunResult, type RunTask } from './task.js'
+import { sha256 } from '../../../src/agent/system/entropy.ts'
+import { Random } from '../../../src/base/random.ts'
+import { setSha256Implementation } from '../../../src/cluster/record/digest.ts'
+import { ProtocolError } from '../../protocols/custom/custom-node.ts'
+import { MeasuredRun } from '../../scenarios/measures/measured.ts'
+import { convergenceScenario } from '../../scenarios/built-in/convergence.ts'
+import { executeRun, RunControl, type RunResult, type RunTask } from './task.ts'
 
 export interface RunRequest {
   readonly task: RunTask

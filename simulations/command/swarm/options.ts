@@ -1,5 +1,5 @@
 /** The options of `murmur simulate swarm`. */
-import type { ShowOptions } from '../show.js'
+import type { ShowOptions } from '../show.ts'
 
 export interface SwarmOptions extends ShowOptions {
   readonly runs: number

@@ -3,9 +3,9 @@
  * show what was exercised.
  */
 import { once } from 'node:events'
-import type { SeedTrial } from '../../swarm/seed-trial.js'
-import type { WorkerPool } from '../worker-pool.js'
-import type { SwarmResponse, SwarmKind, SwarmTask } from './task.js'
+import type { SeedTrial } from '../../swarm/seed-trial.ts'
+import type { WorkerPool } from '../worker-pool.ts'
+import type { SwarmResponse, SwarmKind, SwarmTask } from './task.ts'
 
 export interface SwarmSurvey {
   readonly runs: number

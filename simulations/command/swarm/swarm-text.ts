@@ -2,11 +2,11 @@
  * Formats the outcome of a swarm as text: coverage counts, and each failure with the command that
  * reproduces it.
  */
-import type { Violation } from '../../checkers/check.js'
-import { formatPaddedTable } from '../../../src/cli/layout/table.js'
-import type { Colours } from '../../../src/cli/command-context.js'
-import type { SwarmSurvey } from './survey.js'
-import type { SwarmOptions } from './options.js'
+import type { Violation } from '../../checkers/check.ts'
+import { formatPaddedTable } from '../../../src/cli/layout/table.ts'
+import type { Colours } from '../../../src/cli/command-context.ts'
+import type { SwarmSurvey } from './survey.ts'
+import type { SwarmOptions } from './options.ts'
 
 export interface FailedSeed {
   readonly seed: number

@@ -1,8 +1,8 @@
 /** The messages exchanged with the worker threads of a swarm. */
-import type { RingScenario } from '../../swarm/ring/ring-scenario.js'
-import type { LockScenario } from '../../swarm/locks/lock-scenario.js'
-import type { ShrinkResult, SeedTrial } from '../../swarm/seed-trial.js'
-import type { TranscriptFilter } from '../../swarm/transcript.js'
+import type { RingScenario } from '../../swarm/ring/ring-scenario.ts'
+import type { LockScenario } from '../../swarm/locks/lock-scenario.ts'
+import type { ShrinkResult, SeedTrial } from '../../swarm/seed-trial.ts'
+import type { TranscriptFilter } from '../../swarm/transcript.ts'
 
 /** What a swarm tests: gossip alone, ring changes under client load, or locks. */
 export type SwarmKind = 'gossip' | 'ring' | 'locks'

@@ -1,12 +1,12 @@
 /** A swarm worker thread: runs seeds, and shrinks failing scenarios. */
 import { parentPort } from 'node:worker_threads'
-import { sha256 } from '../../../src/agent/system/entropy.js'
-import { setSha256Implementation } from '../../../src/cluster/record/digest.js'
-import { shrinkRingSeed, tryRingSeed } from '../../swarm/ring/ring-trial.js'
-import { shrinkLockSeed, runLockSeed } from '../../swarm/locks/lock-trial.js'
-import { shrinkSeed, trySeed } from '../../swarm/gossip/trial.js'
-import { Transcript } from '../../swarm/transcript.js'
-import type { SwarmResponse, SwarmKind, SwarmTask } from './task.js'
+import { sha256 } from '../../../src/agent/system/entropy.ts'
+import { setSha256Implementation } from '../../../src/cluster/record/digest.ts'
+import { shrinkRingSeed, tryRingSeed } from '../../swarm/ring/ring-trial.ts'
+import { shrinkLockSeed, runLockSeed } from '../../swarm/locks/lock-trial.ts'
+import { shrinkSeed, trySeed } from '../../swarm/gossip/trial.ts'
+import { Transcript } from '../../swarm/transcript.ts'
+import type { SwarmResponse, SwarmKind, SwarmTask } from './task.ts'
 
 const swarms = {
   gossip: { attempt: trySeed, shrink: shrinkSeed },

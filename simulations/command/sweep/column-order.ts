@@ -2,7 +2,7 @@
  * The order of the columns of a sweep's runs. Scripts select columns by position, so the released
  * ones keep theirs, and any other follows them, wherever its option or measure is declared.
  */
-import type { RunRow } from './data-folder.js'
+import type { RunRow } from './data-folder.ts'
 
 /** The released options of each scenario, after `nodes`. */
 const RELEASED_OPTIONS: Readonly<Partial<Record<string, readonly string[]>>> = {

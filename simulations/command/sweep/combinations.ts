@@ -1,10 +1,10 @@
 /** Expands the option and setting values of a sweep into their Cartesian product. */
-import type { SettingDeclarations } from '../../../src/base/settings.js'
-import { usageError } from '../../../src/cli/failure.js'
-import type { SimulateOptions } from '../options.js'
-import { findMeasure } from '../measure-option.js'
-import { listProtocolParameters, PROTOCOL_PREFIX, toBareValue } from '../parameters.js'
-import type { SimulationPlan } from '../plan.js'
+import type { SettingDeclarations } from '../../../src/base/settings.ts'
+import { usageError } from '../../../src/cli/failure.ts'
+import type { SimulateOptions } from '../options.ts'
+import { findMeasure } from '../measure-option.ts'
+import { listProtocolParameters, PROTOCOL_PREFIX, toBareValue } from '../parameters.ts'
+import type { SimulationPlan } from '../plan.ts'
 
 export interface Combination {
   /** The scenario options given on the command line. */

@@ -1,8 +1,8 @@
 /** Finds the theoretical model for a group of runs in a sweep. */
-import { findTheory, type Theory } from '../../scenarios/measures/theory.js'
-import { createRunTask } from '../runner/task.js'
-import type { Sweep } from './plan.js'
-import type { RunGroup } from './tally.js'
+import { findTheory, type Theory } from '../../scenarios/measures/theory.ts'
+import { createRunTask } from '../runner/task.ts'
+import type { Sweep } from './plan.ts'
+import type { RunGroup } from './tally.ts'
 
 /** Returns undefined if no model describes the group's protocol in its scenario. */
 export function findGroupTheory(sweep: Sweep, { varied, protocol }: RunGroup): Theory | undefined {

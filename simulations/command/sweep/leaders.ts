@@ -1,8 +1,8 @@
 /** Says which protocol leads for which values of a sweep, as far as the confidence intervals allow. */
-import { formatList } from '../../../src/base/format-list.js'
-import { capitalize } from '../conclusion.js'
-import { formatParameter } from '../parameters.js'
-import { describeResult, getGroupMeasure, hasMissedNodes, type RunGroup } from './tally.js'
+import { formatList } from '../../../src/base/format-list.ts'
+import { capitalize } from '../conclusion.ts'
+import { formatParameter } from '../parameters.ts'
+import { describeResult, getGroupMeasure, hasMissedNodes, type RunGroup } from './tally.ts'
 
 /** A heading counts further combinations, and the text below it lists them. */
 const MAX_HEADING_COMBINATIONS = 3

@@ -1,10 +1,10 @@
 /** A sweep and its outcome. */
-import type { ProtocolVariant } from '../../protocols/configurations.js'
-import type { SimulationPlan } from '../plan.js'
-import type { RequestedMeasures } from '../requested-measures.js'
-import type { Combination } from './combinations.js'
-import type { SeedSeries } from './seeds.js'
-import type { RunGroup } from './tally.js'
+import type { ProtocolVariant } from '../../protocols/configurations.ts'
+import type { SimulationPlan } from '../plan.ts'
+import type { RequestedMeasures } from '../requested-measures.ts'
+import type { Combination } from './combinations.ts'
+import type { SeedSeries } from './seeds.ts'
+import type { RunGroup } from './tally.ts'
 
 /** A sweep has one run for each combination of values, protocol variant and seed. */
 export interface Sweep extends RequestedMeasures {

@@ -4,37 +4,37 @@ import {
   getMeasure,
   measureDeclarations,
   type MeasureUnit,
-} from '../../scenarios/measures/declarations.js'
-import { formatMeasureValue, INAPPLICABLE, UNFINISHED } from '../../scenarios/measures/labels.js'
-import { listMeasures } from '../../scenarios/measures/scope.js'
-import { mean } from '../../engine/statistics.js'
-import type { Summary } from '../../scenarios/measures/summary.js'
-import { at } from '../../../src/base/assert.js'
-import { formatCount } from '../../../src/base/quantity.js'
-import type { Colours } from '../../../src/cli/command-context.js'
-import { DEFAULT_VARIANT } from '../../protocols/configurations.js'
-import { capitalize, describeStreamingTime, describeTradeOffs } from '../conclusion.js'
-import { describeSweepConditions } from '../conditions.js'
-import { describeSweepBound } from '../false-alarm-bound.js'
-import { INFORMED_CURVE } from '../measure-option.js'
-import { formatParameter, formatParameterValue, getParameterLabel } from '../parameters.js'
-import { listMainMeasures, type SimulationPlan } from '../plan.js'
+} from '../../scenarios/measures/declarations.ts'
+import { formatMeasureValue, INAPPLICABLE, UNFINISHED } from '../../scenarios/measures/labels.ts'
+import { listMeasures } from '../../scenarios/measures/scope.ts'
+import { mean } from '../../engine/statistics.ts'
+import type { Summary } from '../../scenarios/measures/summary.ts'
+import { at } from '../../../src/base/assert.ts'
+import { formatCount } from '../../../src/base/quantity.ts'
+import type { Colours } from '../../../src/cli/command-context.ts'
+import { DEFAULT_VARIANT } from '../../protocols/configurations.ts'
+import { capitalize, describeStreamingTime, describeTradeOffs } from '../conclusion.ts'
+import { describeSweepConditions } from '../conditions.ts'
+import { describeSweepBound } from '../false-alarm-bound.ts'
+import { INFORMED_CURVE } from '../measure-option.ts'
+import { formatParameter, formatParameterValue, getParameterLabel } from '../parameters.ts'
+import { listMainMeasures, type SimulationPlan } from '../plan.ts'
 import {
   formatAnswer,
   formatHeading,
   formatLegend,
   formatMeasuresHint,
   type TextStyle,
-} from '../summary-table.js'
-import { countFreeColumns, formatIndentedTable, formatParagraph } from '../text-layout.js'
-import type { Sweep, SweepOutcome } from './plan.js'
+} from '../summary-table.ts'
+import { countFreeColumns, formatIndentedTable, formatParagraph } from '../text-layout.ts'
+import type { Sweep, SweepOutcome } from './plan.ts'
 import {
   describeResult,
   getGroupMeasure,
   hasMissedNodes,
   type RunGroup,
   type Distribution,
-} from './tally.js'
+} from './tally.ts'
 
 /** The drawing of a range takes the columns that its table leaves, or is omitted. */
 const MAX_STRIP_COLUMNS = 24

@@ -2,29 +2,29 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { at } from '../../../src/base/assert.js'
-import { escapeText } from '../../../src/base/escape-text.js'
-import { formatCount } from '../../../src/base/quantity.js'
-import { createColours, type CommandContext } from '../../../src/cli/command-context.js'
-import { CommandFailure } from '../../../src/cli/failure.js'
-import { describeSweepConditions } from '../conditions.js'
-import { warn } from '../ignored-input.js'
-import { shortenToScope } from '../memory.js'
-import type { SimulateOptions } from '../options.js'
-import { writeOutputFile } from '../output-files.js'
-import type { SimulationPlan } from '../plan.js'
-import type { SweepDetails } from '../report/sweep-page.js'
-import { limitThreadsByMemory, runBatch, runPlan, type VariantResult } from '../run-plan.js'
-import { estimateWork, type RunBatch } from '../runner/runner.js'
-import type { RunResult, RunTask } from '../runner/task.js'
-import { formatCsvLine, toSeriesLines } from '../series.js'
-import { SweepCollector } from './collector.js'
-import { DataFolder, type RunRow, type SweepIdentity } from './data-folder.js'
-import { EARLIER_RELEASE_FOLDER, readEarlierRuns } from './earlier-release.js'
-import { findGroupTheory } from './group-theory.js'
-import { identifyBuild, SweepRuns } from './runs.js'
-import { formatSweepResult } from './sweep-text.js'
-import type { Sweep, SweepOutcome } from './plan.js'
+import { at } from '../../../src/base/assert.ts'
+import { escapeText } from '../../../src/base/escape-text.ts'
+import { formatCount } from '../../../src/base/quantity.ts'
+import { createColours, type CommandContext } from '../../../src/cli/command-context.ts'
+import { CommandFailure } from '../../../src/cli/failure.ts'
+import { describeSweepConditions } from '../conditions.ts'
+import { warn } from '../ignored-input.ts'
+import { shortenToScope } from '../memory.ts'
+import type { SimulateOptions } from '../options.ts'
+import { writeOutputFile } from '../output-files.ts'
+import type { SimulationPlan } from '../plan.ts'
+import type { SweepDetails } from '../report/sweep-page.ts'
+import { limitThreadsByMemory, runBatch, runPlan, type VariantResult } from '../run-plan.ts'
+import { estimateWork, type RunBatch } from '../runner/runner.ts'
+import type { RunResult, RunTask } from '../runner/task.ts'
+import { formatCsvLine, toSeriesLines } from '../series.ts'
+import { SweepCollector } from './collector.ts'
+import { DataFolder, type RunRow, type SweepIdentity } from './data-folder.ts'
+import { EARLIER_RELEASE_FOLDER, readEarlierRuns } from './earlier-release.ts'
+import { findGroupTheory } from './group-theory.ts'
+import { identifyBuild, SweepRuns } from './runs.ts'
+import { formatSweepResult } from './sweep-text.ts'
+import type { Sweep, SweepOutcome } from './plan.ts'
 
 interface SweepOptions extends SimulateOptions {
   /** The command that reproduces the plot. */
@@ -268,13 +268,13 @@ async function writeOutcome(
   if (json) context.out.write(`${JSON.stringify({ command, ...outcome })}\n`)
   else if (!csv) context.out.write(formatSweepResult(plan, sweep, outcome, style))
   if (report !== undefined) {
-    const { renderSweepReport } = await import('../report/sweep-page.js')
+    const { renderSweepReport } = await import('../report/sweep-page.ts')
     await writeOutputFile(report, renderSweepReport(plan, sweep, outcome, details), context)
   }
   if (figure !== undefined && outcome.runs > 0) {
     const [{ createSweepPlots }, { writeFigure }] = await Promise.all([
-      import('../report/sweep-drawings.js'),
-      import('../report/figure.js'),
+      import('../report/sweep-drawings.ts'),
+      import('../report/figure.ts'),
     ])
     await writeFigure(
       figure,

@@ -2,9 +2,9 @@
  * Cassandra's gossip, reduced to its cost: every second, a node sends all its heartbeat counters to
  * one peer.
  */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import type { Random } from '../../../src/base/random.js'
-import { Toy, type ToyContext, type Words } from './toy.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import type { Random } from '../../../src/base/random.ts'
+import { Toy, type ToyContext, type Words } from './toy.ts'
 
 interface NoEvent {
   readonly kind: 'silence'

@@ -2,9 +2,9 @@
  * A placement driver, which alone decides where ranges go, and the stores that report to it and
  * follow its commands.
  */
-import { at } from '../../../src/base/assert.js'
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { Toy, type ToyContext, type Words } from './toy.js'
+import { at } from '../../../src/base/assert.ts'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { Toy, type ToyContext, type Words } from './toy.ts'
 
 export interface PlacementEvent {
   /**

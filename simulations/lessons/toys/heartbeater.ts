@@ -2,8 +2,8 @@
  * The simplest failure detector: every node sends heartbeats to all others, and a node that was silent for too long counts
  * as down until its next heartbeat.
  */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { Toy, type ToyContext, type Words } from './toy.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { Toy, type ToyContext, type Words } from './toy.ts'
 
 export interface Opinion {
   readonly kind: 'up' | 'down'

@@ -2,8 +2,8 @@
  * A replicated value. A client writes to all replicas and waits for W acks, then reads from all and
  * takes the newest of the first R responses. The class plays both roles.
  */
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
-import { Toy, type ToyContext, type Words } from './toy.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
+import { Toy, type ToyContext, type Words } from './toy.ts'
 
 export interface Read {
   readonly kind: 'read'

@@ -3,9 +3,9 @@
  * by gossip, it writes only to the old one. With fencing, an old owner that knows the new ring
  * rejects such writes, and the coordinator retries.
  */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import type { Random } from '../../../src/base/random.js'
-import { Toy, type ToyContext, type Words } from './toy.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import type { Random } from '../../../src/base/random.ts'
+import { Toy, type ToyContext, type Words } from './toy.ts'
 
 /** A node stored or rejected a write, or learned of the new ring. */
 export interface RingEvent {

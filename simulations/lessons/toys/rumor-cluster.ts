@@ -1,11 +1,11 @@
 /** A cluster that runs one of the simulator's synchronous gossip protocols, for chapter 3. */
-import { at } from '../../../src/base/assert.js'
-import type { Millis } from '../../../src/base/machine.js'
-import type { SimulatedMemberEvent } from '../../../src/base/simulated-protocol.js'
-import { CustomProtocolNode, type ScenarioCommand } from '../../protocols/custom/custom-node.js'
-import { ReportedMembers } from '../../protocols/custom/reported-members.js'
-import { Kernel } from '../../engine/kernel.js'
-import { createEpidemicProtocol, type EpidemicMode } from '../../protocols/epidemic.js'
+import { at } from '../../../src/base/assert.ts'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { SimulatedMemberEvent } from '../../../src/base/simulated-protocol.ts'
+import { CustomProtocolNode, type ScenarioCommand } from '../../protocols/custom/custom-node.ts'
+import { ReportedMembers } from '../../protocols/custom/reported-members.ts'
+import { Kernel } from '../../engine/kernel.ts'
+import { createEpidemicProtocol, type EpidemicMode } from '../../protocols/epidemic.ts'
 
 export const ROUND_MS: Millis = 1000
 

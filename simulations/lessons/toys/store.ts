@@ -2,9 +2,9 @@
  * A store that decides independently whether to give a range away, based on possibly stale load
  * reports.
  */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import type { Random } from '../../../src/base/random.js'
-import { Toy, type ToyContext, type Words } from './toy.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import type { Random } from '../../../src/base/random.ts'
+import { Toy, type ToyContext, type Words } from './toy.ts'
 
 export interface Moved {
   readonly kind: 'moved'

@@ -3,9 +3,9 @@
  * member before declaring it dead, and piggybacks updates on every message. A member's state is one
  * number that only grows: three times its incarnation, plus 0, 1 or 2 for alive, suspect or dead.
  */
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
-import type { Random } from '../../../src/base/random.js'
-import { Toy, type ToyContext, type Words } from './toy.js'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
+import type { Random } from '../../../src/base/random.ts'
+import { Toy, type ToyContext, type Words } from './toy.ts'
 
 export interface Verdict {
   readonly kind: 'dead'

@@ -2,14 +2,14 @@
  * The base class of the toys, which are small protocols for the lessons. A message is a list of
  * words. Like the real node, a toy is a `Machine`, so the same simulator runs it.
  */
-import { NEVER } from '../../../src/base/machine.js'
-import type { Address, Channel, Effect, Machine, Millis } from '../../../src/base/machine.js'
-import type { Random } from '../../../src/base/random.js'
-import { encodeUtf8 } from '../../../src/base/utf8.js'
-import { injectDisturbance, type Disturbance } from '../../engine/disturbance.js'
-import { Kernel } from '../../engine/kernel.js'
-import type { MachineEvent } from '../../engine/process-driver.js'
-import type { Link } from '../../engine/links.js'
+import { NEVER } from '../../../src/base/machine.ts'
+import type { Address, Channel, Effect, Machine, Millis } from '../../../src/base/machine.ts'
+import type { Random } from '../../../src/base/random.ts'
+import { encodeUtf8 } from '../../../src/base/utf8.ts'
+import { injectDisturbance, type Disturbance } from '../../engine/disturbance.ts'
+import { Kernel } from '../../engine/kernel.ts'
+import type { MachineEvent } from '../../engine/process-driver.ts'
+import type { Link } from '../../engine/links.ts'
 
 /** A message or a command: its name, followed by its arguments. */
 export type Words = readonly string[]

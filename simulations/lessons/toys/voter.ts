@@ -3,9 +3,9 @@
  * timeout becomes a candidate, and a candidate with a majority of a term's votes becomes its
  * leader.
  */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import type { Random } from '../../../src/base/random.js'
-import { Toy, type ToyContext, type Words } from './toy.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import type { Random } from '../../../src/base/random.ts'
+import { Toy, type ToyContext, type Words } from './toy.ts'
 
 export interface Elected {
   readonly kind: 'leads' | 'stands'

@@ -1,5 +1,5 @@
 /** The replicas of a key, in simple code for the book. Agents use src/ring/placement.ts, which is faster. */
-import { at } from '../../../src/base/assert.js'
+import { at } from '../../../src/base/assert.ts'
 
 /** The node that owns a token, and its rack. */
 export interface TokenOwner {

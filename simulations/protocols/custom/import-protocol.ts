@@ -1,5 +1,5 @@
 /** Imports a custom protocol from a module. */
-import type { SimulatedProtocol } from '../../../src/base/simulated-protocol.js'
+import type { SimulatedProtocol } from '../../../src/base/simulated-protocol.ts'
 
 /** @throws {Error} if the module is missing or exports no protocol */
 export async function importProtocol(url: string): Promise<SimulatedProtocol> {

@@ -1,12 +1,12 @@
 /** The measures that a custom protocol declares, and their values in a run. */
-import type { Millis } from '../../../src/base/machine.js'
+import type { Millis } from '../../../src/base/machine.ts'
 import type {
   ObservedNode,
   SimulatedMeasure,
   SimulatedNode,
   SimulatedProtocol,
-} from '../../../src/base/simulated-protocol.js'
-import { formatErrorLocation, ProtocolError } from './custom-node.js'
+} from '../../../src/base/simulated-protocol.ts'
+import { formatErrorLocation, ProtocolError } from './custom-node.ts'
 
 /** Keeps these measures apart from the built-in ones, and from the other columns of a table. */
 export const OWN_PREFIX = 'own.'

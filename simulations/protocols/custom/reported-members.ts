@@ -2,7 +2,7 @@
  * The members that a node of a custom protocol considers up. A view stores only how it differs from
  * the formed cluster, so that memory does not grow with the square of the cluster's size.
  */
-import { scramble } from '../../../src/base/random.js'
+import { scramble } from '../../../src/base/random.ts'
 
 export class ReportedMembers {
   /** Equal digests mean equal views. */

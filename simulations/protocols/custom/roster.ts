@@ -1,8 +1,8 @@
 /** Tells the nodes of a custom protocol of each other. A list is built only if a node asks for it. */
-import { at } from '../../../src/base/assert.js'
-import type { Address } from '../../../src/base/machine.js'
-import type { SimulatedMember } from '../../../src/base/simulated-protocol.js'
-import type { Graph } from '../../engine/graph.js'
+import { at } from '../../../src/base/assert.ts'
+import type { Address } from '../../../src/base/machine.ts'
+import type { SimulatedMember } from '../../../src/base/simulated-protocol.ts'
+import type { Graph } from '../../engine/graph.ts'
 
 const SEED_COUNT = 3
 

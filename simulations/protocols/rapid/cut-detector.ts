@@ -3,8 +3,8 @@
  * rings, and unstable with at least L but fewer than H. All stable subjects are proposed together
  * as soon as none is unstable. Alerts are irrevocable.
  */
-import type { Millis } from '../../../src/base/machine.js'
-import type { EdgeAlert, RapidCut, RapidProcess } from './messages.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { EdgeAlert, RapidCut, RapidProcess } from './messages.ts'
 
 interface Tally {
   readonly subject: RapidProcess

@@ -3,9 +3,9 @@
  * identical votes from more than three quarters decide. If that times out, a process leads a round
  * of classic Paxos.
  */
-import type { Address } from '../../../src/base/machine.js'
-import type { ConsensusMessage, RapidCut } from './messages.js'
-import type { Rings } from './rings.js'
+import type { Address } from '../../../src/base/machine.ts'
+import type { ConsensusMessage, RapidCut } from './messages.ts'
+import type { Rings } from './rings.ts'
 
 /** @param to undefined broadcasts to all members, including the sender */
 type Send = (to: Address | undefined, message: ConsensusMessage) => void

@@ -1,6 +1,6 @@
 /** The messages of the Rapid protocol. */
-import { list, struct, u32, union, varint, type Infer } from '../../../src/base/codec.js'
-import { MAX_LIST_ITEMS, shortText } from '../built-in.js'
+import { list, struct, u32, union, varint, type Infer } from '../../../src/base/codec.ts'
+import { MAX_LIST_ITEMS, shortText } from '../built-in.ts'
 
 /** A process has a new `id` each time that it joins. */
 const Process = struct({ id: varint, name: shortText, address: shortText, started: varint })

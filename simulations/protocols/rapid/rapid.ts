@@ -10,25 +10,25 @@
  * during a partition probes a peer afterwards, receives the new configuration, and rejoins.
  * Metadata is not propagated.
  */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import { ln } from '../../../src/base/math.js'
-import { scramble } from '../../../src/base/random.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import { ln } from '../../../src/base/math.ts'
+import { scramble } from '../../../src/base/random.ts'
 import type {
   SettingDeclarations,
   SettingProblem,
   SettingValues,
-} from '../../../src/base/settings.js'
+} from '../../../src/base/settings.ts'
 import type {
   SimulatedEffect,
   SimulatedMachine,
   SimulatedMember,
   SimulatedNode,
-} from '../../../src/base/simulated-protocol.js'
-import { defineBuiltIn, StepEffects } from '../built-in.js'
-import { CutDetector } from './cut-detector.js'
-import { FastPaxos } from './fast-paxos.js'
-import { RapidMessage, type EdgeAlert, type RapidProcess } from './messages.js'
-import { Rings } from './rings.js'
+} from '../../../src/base/simulated-protocol.ts'
+import { defineBuiltIn, StepEffects } from '../built-in.ts'
+import { CutDetector } from './cut-detector.ts'
+import { FastPaxos } from './fast-paxos.ts'
+import { RapidMessage, type EdgeAlert, type RapidProcess } from './messages.ts'
+import { Rings } from './rings.ts'
 
 const countSetting = { kind: 'number', min: 1, max: 64 } as const
 const durationSetting = { kind: 'number', unit: 'ms', min: 10, max: 600_000 } as const

@@ -2,10 +2,10 @@
  * A Rapid configuration with its K rings. In each ring, a process observes its successor (section
  * 4.1).
  */
-import { at } from '../../../src/base/assert.js'
-import type { Address } from '../../../src/base/machine.js'
-import { scramble } from '../../../src/base/random.js'
-import type { RapidCut, RapidProcess } from './messages.js'
+import { at } from '../../../src/base/assert.ts'
+import type { Address } from '../../../src/base/machine.ts'
+import { scramble } from '../../../src/base/random.ts'
+import type { RapidCut, RapidProcess } from './messages.ts'
 
 export class Rings {
   /** The number of earlier configurations. */

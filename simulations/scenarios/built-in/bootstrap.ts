@@ -3,8 +3,8 @@
  * in Rapid's evaluation, it counts the cluster sizes that applications see until the cluster has
  * formed (Suresh et al., ATC 2018, table 1).
  */
-import { createNodes, createScenario } from './cluster.js'
-import { defineScenario, nodesOption } from './named.js'
+import { createNodes, createScenario } from './cluster.ts'
+import { defineScenario, nodesOption } from './named.ts'
 
 export const bootstrapScenario = defineScenario({
   name: 'bootstrap',

@@ -1,9 +1,9 @@
 /** Churn: at regular intervals a node crashes, drains or leaves, and returns a little later. */
-import type { Millis } from '../../../src/base/machine.js'
-import type { Random } from '../../../src/base/random.js'
-import type { FaultStep } from '../../engine/fault.js'
-import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
-import { defineScenario, nodesOption } from './named.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { Random } from '../../../src/base/random.ts'
+import type { FaultStep } from '../../engine/fault.ts'
+import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.ts'
+import { defineScenario, nodesOption } from './named.ts'
 
 /** Long enough for all other nodes to detect a crash. */
 const DOWNTIME_MS: Millis = 12_000

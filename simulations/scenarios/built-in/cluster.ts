@@ -1,6 +1,6 @@
 /** Helpers that create a scenario's nodes and fill in common defaults. */
-import type { Millis } from '../../../src/base/machine.js'
-import type { PlannedNode, Scenario } from '../../engine/scenario.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { PlannedNode, Scenario } from '../../engine/scenario.ts'
 
 /**
  * The time of the first fault. Before it, the nodes collect the interval samples that phi needs.

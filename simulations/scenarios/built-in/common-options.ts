@@ -1,12 +1,12 @@
 /** The options that every gossip scenario has, named or from a file. They override its fields. */
-import type { Millis } from '../../../src/base/machine.js'
+import type { Millis } from '../../../src/base/machine.ts'
 import {
   resolveSettings,
   type SettingDeclarations,
   type SettingProblem,
-} from '../../../src/base/settings.js'
-import { MAX_UNSKIPPED_MS, type Scenario } from '../../engine/scenario.js'
-import { convertUnits, formatQuantity } from '../../engine/units.js'
+} from '../../../src/base/settings.ts'
+import { MAX_UNSKIPPED_MS, type Scenario } from '../../engine/scenario.ts'
+import { convertUnits, formatQuantity } from '../../engine/units.ts'
 
 export type BuildResult =
   | { readonly kind: 'scenario'; readonly scenario: Scenario }

@@ -1,7 +1,7 @@
 /** Detection: in an idle cluster, one node, every tenth node or a whole rack crashes at once. */
-import type { Scenario } from '../../engine/scenario.js'
-import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
-import { defineScenario, nodesOption } from './named.js'
+import type { Scenario } from '../../engine/scenario.ts'
+import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.ts'
+import { defineScenario, nodesOption } from './named.ts'
 
 const RACK_COUNT = 5
 

@@ -3,9 +3,9 @@
  * most of what they send. These are the asymmetric failures in the evaluation of Rapid (Suresh et
  * al., ATC 2018, section 7).
  */
-import type { Fault, FaultStep } from '../../engine/fault.js'
-import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
-import { defineScenario, nodesOption, percentOption } from './named.js'
+import type { Fault, FaultStep } from '../../engine/fault.ts'
+import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.ts'
+import { defineScenario, nodesOption, percentOption } from './named.ts'
 
 const FAULT_DURATION_MS = 120_000
 const HALF_PERIOD_MS = 20_000

@@ -2,9 +2,9 @@
  * Loss: every link temporarily drops a fraction of its datagrams, and a node crashes halfway
  * through.
  */
-import type { FaultStep } from '../../engine/fault.js'
-import { nodeName, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
-import { defineScenario, nodesOption, percentOption } from './named.js'
+import type { FaultStep } from '../../engine/fault.ts'
+import { nodeName, createNodes, WARM_UP_MS, createScenario } from './cluster.ts'
+import { defineScenario, nodesOption, percentOption } from './named.ts'
 
 export const lossScenario = defineScenario({
   name: 'loss',

@@ -3,12 +3,12 @@
  * minutes, one host loses power. This measures both sides of the failure detector's trade-off.
  * Pauses that move between hosts are the case in which a member's history predicts nothing.
  */
-import type { Millis } from '../../../src/base/machine.js'
-import type { Random } from '../../../src/base/random.js'
-import { drawDelay, type Delay } from '../../engine/delay.js'
-import type { FaultStep } from '../../engine/fault.js'
-import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
-import { defineScenario, nodesOption } from './named.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { Random } from '../../../src/base/random.ts'
+import { drawDelay, type Delay } from '../../engine/delay.ts'
+import type { FaultStep } from '../../engine/fault.ts'
+import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.ts'
+import { defineScenario, nodesOption } from './named.ts'
 
 const PAUSE: Delay = { kind: 'lognormal', median: 2500, sigma: 0.4 }
 const TIME_BETWEEN_PAUSES: Delay = { kind: 'uniform', from: 10_000, to: 30_000 }

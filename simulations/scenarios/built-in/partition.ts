@@ -1,9 +1,9 @@
 /**
  * Partition: the cluster is split in two for long enough that each side declares the other down.
  */
-import type { FaultStep } from '../../engine/fault.js'
-import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
-import { defineScenario, nodesOption, percentOption } from './named.js'
+import type { FaultStep } from '../../engine/fault.ts'
+import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.ts'
+import { defineScenario, nodesOption, percentOption } from './named.ts'
 
 export const partitionScenario = defineScenario({
   name: 'partition',

@@ -1,8 +1,8 @@
 /** Churn at a given rate: nodes stop at random times, and each returns after a fixed downtime. */
-import type { Millis } from '../../../src/base/machine.js'
-import { ln } from '../../../src/base/math.js'
-import type { Random } from '../../../src/base/random.js'
-import type { FaultStep } from '../../engine/fault.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { ln } from '../../../src/base/math.ts'
+import type { Random } from '../../../src/base/random.ts'
+import type { FaultStep } from '../../engine/fault.ts'
 
 export interface Churn {
   /** The mean time between stops. Stops form a Poisson process, as for independent machines. */

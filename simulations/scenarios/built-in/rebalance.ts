@@ -2,18 +2,18 @@
  * Rebalance: nodes join and leave a ring, and dead ones are removed, all at the same moment. The
  * requests spread by gossip, each voter plans the next ring by itself, and a majority ratifies it.
  */
-import type { Millis } from '../../../src/base/machine.js'
-import type { Random } from '../../../src/base/random.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { Random } from '../../../src/base/random.ts'
 import type {
   SettingDeclarations,
   SettingProblem,
   SettingValues,
-} from '../../../src/base/settings.js'
-import { streamThroughput } from '../../../src/cluster/stream-throughput.js'
-import type { FaultStep } from '../../engine/fault.js'
-import type { Scenario } from '../../engine/scenario.js'
-import { createNodes, createScenario, listNodeNames, nodeName, WARM_UP_MS } from './cluster.js'
-import { defineScenario, nodesOption, percentOption } from './named.js'
+} from '../../../src/base/settings.ts'
+import { streamThroughput } from '../../../src/cluster/stream-throughput.ts'
+import type { FaultStep } from '../../engine/fault.ts'
+import type { Scenario } from '../../engine/scenario.ts'
+import { createNodes, createScenario, listNodeNames, nodeName, WARM_UP_MS } from './cluster.ts'
+import { defineScenario, nodesOption, percentOption } from './named.ts'
 
 /** An operator removes a node only after it has been marked down. */
 const DEAD_FOR_MS: Millis = 10_000

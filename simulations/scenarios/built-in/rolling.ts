@@ -1,7 +1,7 @@
 /** Rolling restart: one node after another is drained and started again, as in an upgrade. */
-import type { FaultStep } from '../../engine/fault.js'
-import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
-import { defineScenario, nodesOption } from './named.js'
+import type { FaultStep } from '../../engine/fault.ts'
+import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.ts'
+import { defineScenario, nodesOption } from './named.ts'
 
 export const rollingRestartScenario = defineScenario({
   name: 'rolling',

@@ -1,9 +1,9 @@
 /**
  * Small: clusters of one to three nodes, which have few or no relays and no majority to consult.
  */
-import type { FaultStep } from '../../engine/fault.js'
-import { nodeName, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
-import { defineScenario, nodesOption } from './named.js'
+import type { FaultStep } from '../../engine/fault.ts'
+import { nodeName, createNodes, WARM_UP_MS, createScenario } from './cluster.ts'
+import { defineScenario, nodesOption } from './named.ts'
 
 export const smallClusterScenario = defineScenario({
   name: 'small',

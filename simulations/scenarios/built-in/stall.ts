@@ -2,10 +2,10 @@
  * Stall: some nodes alternately pause and run, as on an overloaded machine. This is the interval
  * experiment of the Lifeguard paper (Dadgar, Phillips and Currey, DSN 2018, section V).
  */
-import type { Millis } from '../../../src/base/machine.js'
-import type { Fault, FaultStep } from '../../engine/fault.js'
-import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
-import { defineScenario, nodesOption } from './named.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { Fault, FaultStep } from '../../engine/fault.ts'
+import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.ts'
+import { defineScenario, nodesOption } from './named.ts'
 
 /** The time for the stalled nodes to refute their suspicions, and for all nodes to converge. */
 const RECOVERY_MS: Millis = 20_000

@@ -2,9 +2,9 @@
  * Wide area: in a cluster across three distant datacenters, a node publishes metadata and another
  * crashes.
  */
-import type { FaultStep } from '../../engine/fault.js'
-import { nodeName, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
-import { defineScenario, nodesOption, percentOption } from './named.js'
+import type { FaultStep } from '../../engine/fault.ts'
+import { nodeName, createNodes, WARM_UP_MS, createScenario } from './cluster.ts'
+import { defineScenario, nodesOption, percentOption } from './named.ts'
 
 const DATACENTERS = ['frankfurt', 'virginia', 'tokyo'] as const
 

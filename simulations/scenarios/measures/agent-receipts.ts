@@ -2,16 +2,16 @@
  * Names the update behind each `member.facts` event of the agent's code. The event has only the key,
  * so the value and its version come from the receiver's table.
  */
-import type { Millis } from '../../../src/base/machine.js'
-import { readUtf8 } from '../../../src/base/utf8.js'
-import type { Identity } from '../../../src/gossip/identity.js'
-import { NO_MEMBER } from '../../../src/gossip/table/members.js'
-import { findMetadataEntry } from '../../../src/gossip/wire/metadata-set.js'
-import type { NodeEvent } from '../../../src/node/node.js'
-import type { Check } from '../../checkers/check.js'
-import type { VirtualHost } from '../../engine/host.js'
-import type { Publication } from './announce.js'
-import type { RunRecorder } from './recorder.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { readUtf8 } from '../../../src/base/utf8.ts'
+import type { Identity } from '../../../src/gossip/identity.ts'
+import { NO_MEMBER } from '../../../src/gossip/table/members.ts'
+import { findMetadataEntry } from '../../../src/gossip/wire/metadata-set.ts'
+import type { NodeEvent } from '../../../src/node/node.ts'
+import type { Check } from '../../checkers/check.ts'
+import type { VirtualHost } from '../../engine/host.ts'
+import type { Publication } from './announce.ts'
+import type { RunRecorder } from './recorder.ts'
 
 interface PublishedEntry {
   readonly at: Millis

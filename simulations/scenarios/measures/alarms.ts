@@ -3,8 +3,8 @@
  * false. As in the Lifeguard paper (section V), those of healthy observers are also counted
  * separately, because they are worse.
  */
-import type { Millis } from '../../../src/base/machine.js'
-import type { Reachability } from './reachability.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { Reachability } from './reachability.ts'
 
 export interface Alarms {
   /** Reachable members declared down by any member. */

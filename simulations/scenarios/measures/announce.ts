@@ -1,8 +1,8 @@
 /** Determines which updates the nodes should receive as a result of a fault. */
-import type { Millis } from '../../../src/base/machine.js'
-import type { Fault } from '../../engine/fault.js'
-import type { RunRecorder } from './recorder.js'
-import type { UpdateKind } from './propagation.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { Fault } from '../../engine/fault.ts'
+import type { RunRecorder } from './recorder.ts'
+import type { UpdateKind } from './propagation.ts'
 
 export type Publication = Extract<Fault, { kind: 'publish' }>
 

@@ -1,7 +1,7 @@
 /** Averages the fraction of nodes that have a metadata update, over time and over many runs. */
-import type { Millis } from '../../../src/base/machine.js'
-import { exp, ln } from '../../../src/base/math.js'
-import { toMeanInterval } from './interval.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { exp, ln } from '../../../src/base/math.ts'
+import { toMeanInterval } from './interval.ts'
 
 /** A point of the curve. */
 export interface InformedSample {

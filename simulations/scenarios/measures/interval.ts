@@ -1,5 +1,5 @@
 /** The 95 % confidence interval of a mean, by Student's t. */
-import { mean } from '../../engine/statistics.js'
+import { mean } from '../../engine/statistics.ts'
 
 /** All fields are null if there are fewer than two samples. */
 export interface MeanInterval {

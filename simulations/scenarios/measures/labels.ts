@@ -1,7 +1,7 @@
 /** Prints the values of measures. */
-import { formatSeconds } from '../../../src/base/quantity.js'
-import { getMeasure, type MeasureName, type MeasureUnit } from './declarations.js'
-import type { Summary } from './summary.js'
+import { formatSeconds } from '../../../src/base/quantity.ts'
+import { getMeasure, type MeasureName, type MeasureUnit } from './declarations.ts'
+import type { Summary } from './summary.ts'
 
 /** Whether a measure has no value because the run did not get that far. */
 export function isUnfinished(summary: Summary, name: string): boolean {

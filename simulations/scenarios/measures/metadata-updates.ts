@@ -3,8 +3,8 @@
  * publication. One that does not, which a custom protocol may send, can be attributed only if
  * the receiver lacks a single update of that publisher.
  */
-import type { Millis } from '../../../src/base/machine.js'
-import type { PropagationTracker } from './propagation.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { PropagationTracker } from './propagation.ts'
 
 /** Tells an update from the others of its publisher. */
 export interface UpdateName {

@@ -1,7 +1,7 @@
 /** Follows the state of a scenario's network through time, as its link faults begin and end. */
-import type { Millis } from '../../../src/base/machine.js'
-import type { Scenario } from '../../engine/scenario.js'
-import { isLinkFault, NetworkState, type ActiveLinkFault } from './network-state.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { Scenario } from '../../engine/scenario.ts'
+import { isLinkFault, NetworkState, type ActiveLinkFault } from './network-state.ts'
 
 interface LinkFaultStep {
   readonly at: Millis

@@ -2,10 +2,10 @@
  * The network as its lasting links and the active faults make it: which nodes have a bad connection
  * of their own, and which cannot hear each other. Both follow from the properties of the links alone.
  */
-import { at } from '../../../src/base/assert.js'
-import type { Millis } from '../../../src/base/machine.js'
-import { typicalDelay } from '../../engine/delay.js'
-import type { Fault } from '../../engine/fault.js'
+import { at } from '../../../src/base/assert.ts'
+import type { Millis } from '../../../src/base/machine.ts'
+import { typicalDelay } from '../../engine/delay.ts'
+import type { Fault } from '../../engine/fault.ts'
 import {
   createLinkMatcher,
   groupAlikeNodes,
@@ -13,9 +13,9 @@ import {
   type LinkMatcher,
   type LinkSelector,
   type LocatedNode,
-} from '../../engine/link-selection.js'
-import { LinkTable } from '../../engine/link-table.js'
-import { FAULT_FREE_LINK, type Link, type LinkOverride } from '../../engine/links.js'
+} from '../../engine/link-selection.ts'
+import { LinkTable } from '../../engine/link-table.ts'
+import { FAULT_FREE_LINK, type Link, type LinkOverride } from '../../engine/links.ts'
 
 export type ActiveLinkFault = Extract<
   Fault,

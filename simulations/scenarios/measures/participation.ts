@@ -3,11 +3,11 @@
  * it: a protocol without failure detection would otherwise raise the fewest false alarms, and be the
  * first to agree after a partition that it never noticed.
  */
-import type { Scenario } from '../../engine/scenario.js'
-import type { ProtocolRole } from '../../protocols/built-in.js'
-import { getExpectedUpdates } from './announce.js'
-import { measureDeclarations, type MeasuredEvent } from './declarations.js'
-import type { RunRecording } from './recorder.js'
+import type { Scenario } from '../../engine/scenario.ts'
+import type { ProtocolRole } from '../../protocols/built-in.ts'
+import { getExpectedUpdates } from './announce.ts'
+import { measureDeclarations, type MeasuredEvent } from './declarations.ts'
+import type { RunRecording } from './recorder.ts'
 
 /** A protocol takes part in an event if it has one of these roles, or if none is listed. */
 const ROLES_BY_EVENT: Readonly<

@@ -2,9 +2,9 @@
  * Times the detection of a partition. A node of the largest side has detected it once it has marked
  * down every node of the other sides.
  */
-import type { Millis } from '../../../src/base/machine.js'
-import type { Fault } from '../../engine/fault.js'
-import { PropagationTracker } from './propagation.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { Fault } from '../../engine/fault.ts'
+import { PropagationTracker } from './propagation.ts'
 
 export type Partition = Extract<Fault, { kind: 'partition' }>
 

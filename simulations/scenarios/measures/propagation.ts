@@ -2,7 +2,7 @@
  * Records how an update propagates: how long each node took to receive it. Nodes are excluded if
  * they stop before receiving it.
  */
-import type { Millis } from '../../../src/base/machine.js'
+import type { Millis } from '../../../src/base/machine.ts'
 
 /**
  * `fall`: a crash or drain; `departure`: a leave; `arrival`: a start; `fact`: a metadata update;

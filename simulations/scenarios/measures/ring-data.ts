@@ -1,21 +1,21 @@
 /** What a series of ring records means for the data: which ranges move, and who holds how much. */
-import { at } from '../../../src/base/assert.js'
-import { getTokenRing, ringAfterMove } from '../../../src/cluster/plan/layout.js'
-import { majority, type RingRecord } from '../../../src/cluster/record/record.js'
-import { computeFairShares } from '../../../src/ring/fair-share.js'
-import { getFairShares } from '../../../src/ring/imbalance.js'
-import type { Member } from '../../../src/ring/member.js'
-import { getOwnership } from '../../../src/ring/ownership.js'
-import { getPlacement, type Placement } from '../../../src/ring/placement.js'
-import { rangeFraction } from '../../../src/ring/range.js'
-import { listReplicationFactors, simpleStrategy } from '../../../src/ring/replication.js'
-import type { Ring } from '../../../src/ring/ring.js'
-import { fractionBetween, MIN_TOKEN } from '../../../src/ring/token.js'
+import { at } from '../../../src/base/assert.ts'
+import { getTokenRing, ringAfterMove } from '../../../src/cluster/plan/layout.ts'
+import { majority, type RingRecord } from '../../../src/cluster/record/record.ts'
+import { computeFairShares } from '../../../src/ring/fair-share.ts'
+import { getFairShares } from '../../../src/ring/imbalance.ts'
+import type { Member } from '../../../src/ring/member.ts'
+import { getOwnership } from '../../../src/ring/ownership.ts'
+import { getPlacement, type Placement } from '../../../src/ring/placement.ts'
+import { rangeFraction } from '../../../src/ring/range.ts'
+import { listReplicationFactors, simpleStrategy } from '../../../src/ring/replication.ts'
+import type { Ring } from '../../../src/ring/ring.ts'
+import { fractionBetween, MIN_TOKEN } from '../../../src/ring/token.ts'
 import {
   computeTransfers,
   diffPlacements,
   totalTransferFraction,
-} from '../../../src/ring/transfer.js'
+} from '../../../src/ring/transfer.ts'
 
 /** A range, in fractions of the ring. */
 export interface UnitArc {

@@ -2,28 +2,28 @@
  * Records how a ring changes as its nodes see it: when each learns of the requests, who proposes,
  * and when each applies an epoch. It does not influence the run.
  */
-import { assertDefined } from '../../../src/base/assert.js'
-import type { Millis } from '../../../src/base/machine.js'
-import { REQUESTS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { Millis } from '../../../src/base/machine.ts'
+import { REQUESTS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
 import {
   decodeChangeRequests,
   getRemovedHosts,
   type RingChange,
-} from '../../../src/cluster/change-request.js'
-import { findRingMember, type RingRecord } from '../../../src/cluster/record/record.js'
-import { describeReasons } from '../../../src/cluster/record/record-reasons.js'
-import type { HostId } from '../../../src/gossip/identity.js'
-import { NO_MEMBER } from '../../../src/gossip/table/members.js'
-import type { Node, NodeEvent } from '../../../src/node/node.js'
-import type { Check, HostStep } from '../../checkers/check.js'
-import type { FaultStep } from '../../engine/fault.js'
-import type { VirtualHost } from '../../engine/host.js'
-import type { Override } from '../../engine/ring-requests.js'
-import type { PlannedRing } from '../../engine/scenario.js'
-import type { World } from '../../engine/world.js'
-import type { GossipRun } from '../run.js'
-import { compareRings, findChangedArcs, type RecordArcs, type RingComparison } from './ring-data.js'
-import { findSteps, type StepSpan, type TimedRecord } from './ring-steps.js'
+} from '../../../src/cluster/change-request.ts'
+import { findRingMember, type RingRecord } from '../../../src/cluster/record/record.ts'
+import { describeReasons } from '../../../src/cluster/record/record-reasons.ts'
+import type { HostId } from '../../../src/gossip/identity.ts'
+import { NO_MEMBER } from '../../../src/gossip/table/members.ts'
+import type { Node, NodeEvent } from '../../../src/node/node.ts'
+import type { Check, HostStep } from '../../checkers/check.ts'
+import type { FaultStep } from '../../engine/fault.ts'
+import type { VirtualHost } from '../../engine/host.ts'
+import type { Override } from '../../engine/ring-requests.ts'
+import type { PlannedRing } from '../../engine/scenario.ts'
+import type { World } from '../../engine/world.ts'
+import type { GossipRun } from '../run.ts'
+import { compareRings, findChangedArcs, type RecordArcs, type RingComparison } from './ring-data.ts'
+import { findSteps, type StepSpan, type TimedRecord } from './ring-steps.ts'
 
 export type NodeRole = 'staying' | 'joining' | 'leaving' | 'dead'
 

@@ -1,8 +1,8 @@
 /** Finds the steps of a rebalance in a run. A step that did not happen is left out. */
-import type { Millis } from '../../../src/base/machine.js'
-import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
-import { getRingVoters, type Move, type RingRecord } from '../../../src/cluster/record/record.js'
-import type { RebalanceStep } from '../../../src/features/common/core/rebalance-steps.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { EncodedRecord } from '../../../src/cluster/record/record-codec.ts'
+import { getRingVoters, type Move, type RingRecord } from '../../../src/cluster/record/record.ts'
+import type { RebalanceStep } from '../../../src/features/common/core/rebalance-steps.ts'
 
 /** One occurrence of a step. A change that takes several movements repeats them. */
 export interface StepSpan {

@@ -1,12 +1,12 @@
 /** The measures of a ring change. Each is null if the run did not get that far. */
-import type { Millis } from '../../../src/base/machine.js'
+import type { Millis } from '../../../src/base/machine.ts'
 import {
   isFinalMember,
   type RecordedProposal,
   type RingNodeHistory,
   type RingRecording,
-} from './ring-recorder.js'
-import { toTime, type Summary } from './summary.js'
+} from './ring-recorder.ts'
+import { toTime, type Summary } from './summary.ts'
 
 export function summarizeRing(recorded: RingRecording): Summary {
   const { nodes, epochs, proposals, plannedEpoch, finalEpoch, bytes, comparison } = recorded

@@ -2,13 +2,13 @@
  * How much of a run the requested measures need. The measures of an update are final once it has
  * reached all nodes. All others, such as false alarms, need the whole run.
  */
-import type { Millis } from '../../../src/base/machine.js'
-import type { Scenario } from '../../engine/scenario.js'
-import { getExpectedUpdates } from './announce.js'
-import { getMeasure, measureDeclarations, type MeasuredEvent } from './declarations.js'
-import type { UpdateKind } from './propagation.js'
-import type { RunRecorder } from './recorder.js'
-import { MEASURE_BY_UPDATE, type Summary } from './summary.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { Scenario } from '../../engine/scenario.ts'
+import { getExpectedUpdates } from './announce.ts'
+import { getMeasure, measureDeclarations, type MeasuredEvent } from './declarations.ts'
+import type { UpdateKind } from './propagation.ts'
+import type { RunRecorder } from './recorder.ts'
+import { MEASURE_BY_UPDATE, type Summary } from './summary.ts'
 
 /** The whole run, or the kinds of update after which it ends, in the order of the measures. */
 export type RunScope = 'all' | readonly UpdateKind[]

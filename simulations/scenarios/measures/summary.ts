@@ -2,14 +2,14 @@
  * The measures of one run: a flat record whose keys include the unit and are the same for every
  * scenario.
  */
-import type { Millis } from '../../../src/base/machine.js'
-import { toMicros } from '../../engine/clock.js'
-import { findSparsePair, LastingCuts } from '../../engine/lasting-cuts.js'
-import { findLastingLoss, getFaultPhaseEnd, type Scenario } from '../../engine/scenario.js'
-import { sortAscending, mean, maximum, quantile } from '../../engine/statistics.js'
-import { UPDATE_NAMES } from './declarations.js'
-import type { RunRecording } from './recorder.js'
-import type { Propagation, UpdateKind } from './propagation.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { toMicros } from '../../engine/clock.ts'
+import { findSparsePair, LastingCuts } from '../../engine/lasting-cuts.ts'
+import { findLastingLoss, getFaultPhaseEnd, type Scenario } from '../../engine/scenario.ts'
+import { sortAscending, mean, maximum, quantile } from '../../engine/statistics.ts'
+import { UPDATE_NAMES } from './declarations.ts'
+import type { RunRecording } from './recorder.ts'
+import type { Propagation, UpdateKind } from './propagation.ts'
 
 /** A measure is absent if the run had nothing to measure. A time is null if it was never reached. */
 export type Summary = Readonly<Record<string, number | null>>

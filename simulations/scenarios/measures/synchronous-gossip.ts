@@ -3,8 +3,8 @@
  * for the probability that a node still lacks an update, extended here to fan-out and loss. For
  * push without loss, they give log2 N + ln N + 1.18 rounds.
  */
-import { exp, ln } from '../../../src/base/math.js'
-import type { EpidemicMode } from '../../protocols/epidemic.js'
+import { exp, ln } from '../../../src/base/math.ts'
+import type { EpidemicMode } from '../../protocols/epidemic.ts'
 
 export const SYNCHRONOUS_GOSSIP_SOURCE = 'Demers et al., 1987'
 

@@ -1,16 +1,16 @@
 /** Selects the model that describes how an update spreads in a run, if there is one. */
-import { resolveSettings } from '../../../src/base/settings.js'
-import type { CustomProtocolSource } from '../../protocols/configurations.js'
-import { typicalDelay } from '../../engine/delay.js'
-import { FAULT_FREE_LINK, type Link, type LinkOverride } from '../../engine/links.js'
-import { EPIDEMIC_MODES, epidemicSettings } from '../../protocols/epidemic.js'
-import { getClusterSize, type Scenario } from '../../engine/scenario.js'
-import { computeEpidemicCurve, createEpidemicModel, type CoverageSample } from './epidemic.js'
+import { resolveSettings } from '../../../src/base/settings.ts'
+import type { CustomProtocolSource } from '../../protocols/configurations.ts'
+import { typicalDelay } from '../../engine/delay.ts'
+import { FAULT_FREE_LINK, type Link, type LinkOverride } from '../../engine/links.ts'
+import { EPIDEMIC_MODES, epidemicSettings } from '../../protocols/epidemic.ts'
+import { getClusterSize, type Scenario } from '../../engine/scenario.ts'
+import { computeEpidemicCurve, createEpidemicModel, type CoverageSample } from './epidemic.ts'
 import {
   computeExpectedRounds,
   computeUninformedFractions,
   SYNCHRONOUS_GOSSIP_SOURCE,
-} from './synchronous-gossip.js'
+} from './synchronous-gossip.ts'
 
 export interface Theory {
   /** Names the model and its source, for a legend. */

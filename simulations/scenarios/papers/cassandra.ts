@@ -2,10 +2,10 @@
  * Reproduces the only failure detector figure in the Cassandra paper (section 6): the detection
  * time in a cluster of 100 nodes.
  */
-import { mean } from '../../engine/statistics.js'
-import { computeMeanInterval } from '../measures/interval.js'
-import { nodeName, createNodes, createScenario } from '../built-in/cluster.js'
-import { requireProtocol, createPaperRun, type Paper } from './paper.js'
+import { mean } from '../../engine/statistics.ts'
+import { computeMeanInterval } from '../measures/interval.ts'
+import { nodeName, createNodes, createScenario } from '../built-in/cluster.ts'
+import { requireProtocol, createPaperRun, type Paper } from './paper.ts'
 
 /** By threshold; 8 is Cassandra's default. */
 const PUBLISHED = [

@@ -1,11 +1,11 @@
 /** The published experiments that can be reproduced. */
-import { cassandraPaper } from './cassandra.js'
-import { lifeguardPaper } from './lifeguard.js'
-import type { Paper } from './paper.js'
-import { phiAccrualPaper } from './phi-accrual.js'
-import { rapidConflictsPaper } from './rapid-conflicts.js'
-import { rapidPaper } from './rapid.js'
-import { swimPaper } from './swim.js'
+import { cassandraPaper } from './cassandra.ts'
+import { lifeguardPaper } from './lifeguard.ts'
+import type { Paper } from './paper.ts'
+import { phiAccrualPaper } from './phi-accrual.ts'
+import { rapidConflictsPaper } from './rapid-conflicts.ts'
+import { rapidPaper } from './rapid.ts'
+import { swimPaper } from './swim.ts'
 
 export const papers: readonly Paper[] = [
   swimPaper,

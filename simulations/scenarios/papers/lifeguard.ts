@@ -1,9 +1,9 @@
 /**
  * Reproduces Table IV of the Lifeguard paper: SWIM's false positives with each part of Lifeguard.
  */
-import { Random } from '../../../src/base/random.js'
-import { stallScenario } from '../built-in/stall.js'
-import { requireProtocol, createPaperRun, type Paper } from './paper.js'
+import { Random } from '../../../src/base/random.ts'
+import { stallScenario } from '../built-in/stall.ts'
+import { requireProtocol, createPaperRun, type Paper } from './paper.ts'
 
 /**
  * By variant: the paper's FP and FP- (false positives at healthy members), as a percentage of plain

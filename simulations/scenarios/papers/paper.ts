@@ -6,10 +6,10 @@ import {
   applyVariant,
   type CustomProtocolSource,
   type ProtocolVariant,
-} from '../../protocols/configurations.js'
-import type { Summary } from '../measures/summary.js'
-import { resolveProtocol } from '../../protocols/protocol-names.js'
-import type { Scenario } from '../../engine/scenario.js'
+} from '../../protocols/configurations.ts'
+import type { Summary } from '../measures/summary.ts'
+import { resolveProtocol } from '../../protocols/protocol-names.ts'
+import type { Scenario } from '../../engine/scenario.ts'
 
 export interface Paper {
   readonly name: string

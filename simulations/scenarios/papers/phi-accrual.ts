@@ -3,11 +3,11 @@
  * detection time. Heartbeats are generated as the report describes, and fed to the detector of
  * `--compare phi-accrual`.
  */
-import { Random } from '../../../src/base/random.js'
-import { ln } from '../../../src/base/math.js'
-import { HeartbeatIntervals } from '../../protocols/intervals.js'
-import { createTimeoutFunction } from '../../protocols/phi-accrual.js'
-import type { Paper } from './paper.js'
+import { Random } from '../../../src/base/random.ts'
+import { ln } from '../../../src/base/math.ts'
+import { HeartbeatIntervals } from '../../protocols/intervals.ts'
+import { createTimeoutFunction } from '../../protocols/phi-accrual.ts'
+import type { Paper } from './paper.ts'
 
 /** By threshold: mistakes per second, and the detection time in seconds. */
 const PUBLISHED = [

@@ -2,9 +2,9 @@
  * Reproduces Figure 11 of the Rapid paper: how often the cut detector proposes too early. Uses the
  * detector of `--compare rapid`.
  */
-import { Random } from '../../../src/base/random.js'
-import { CutDetector } from '../../protocols/rapid/cut-detector.js'
-import type { Paper } from './paper.js'
+import { Random } from '../../../src/base/random.ts'
+import { CutDetector } from '../../protocols/rapid/cut-detector.ts'
+import type { Paper } from './paper.ts'
 
 /** By H, then by L from 1 to 4: the heights of the bars for two failures, in percent. */
 const PUBLISHED = [

@@ -2,9 +2,9 @@
  * Reproduces Table 1 of the Rapid paper: how many distinct cluster sizes applications see during
  * bootstrap.
  */
-import { Random } from '../../../src/base/random.js'
-import { bootstrapScenario } from '../built-in/bootstrap.js'
-import { requireProtocol, createPaperRun, type Paper } from './paper.js'
+import { Random } from '../../../src/base/random.ts'
+import { bootstrapScenario } from '../built-in/bootstrap.ts'
+import { requireProtocol, createPaperRun, type Paper } from './paper.ts'
 
 const NODE_COUNT = 50
 

@@ -2,13 +2,13 @@
  * Reproduces Figure 3(a) of the SWIM paper: the time to the first detection of a crash is
  * independent of the group size.
  */
-import { Random } from '../../../src/base/random.js'
-import { suspicionTimeout } from '../../../src/gossip/detector/silence-estimate.js'
-import { protocolSettings } from '../../../src/gossip/protocol-settings.js'
-import { mean } from '../../engine/statistics.js'
-import type { Summary } from '../measures/summary.js'
-import { detectionScenario } from '../built-in/detection.js'
-import { requireProtocol, createPaperRun, type Paper } from './paper.js'
+import { Random } from '../../../src/base/random.ts'
+import { suspicionTimeout } from '../../../src/gossip/detector/silence-estimate.ts'
+import { protocolSettings } from '../../../src/gossip/protocol-settings.ts'
+import { mean } from '../../engine/statistics.ts'
+import type { Summary } from '../measures/summary.ts'
+import { detectionScenario } from '../built-in/detection.ts'
+import { requireProtocol, createPaperRun, type Paper } from './paper.ts'
 
 /** By size: the mean of the figure's data points for nearby group sizes, in protocol periods. */
 const PUBLISHED = [

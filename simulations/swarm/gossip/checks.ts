@@ -1,11 +1,11 @@
 /** The checks that the gossip swarm adds to those of every run. */
-import { CalmCheck } from '../../checkers/calm.js'
-import type { CheckContext } from '../../checkers/check-context.js'
-import type { Check } from '../../checkers/check.js'
-import { CompleteJoinCheck } from '../../checkers/complete-join.js'
-import { HealedLinksCheck } from '../../checkers/healed-links.js'
-import { ReplayedEventsCheck } from '../../checkers/replayed-events.js'
-import { TimelinessCheck } from '../../checkers/timeliness.js'
+import { CalmCheck } from '../../checkers/calm.ts'
+import type { CheckContext } from '../../checkers/check-context.ts'
+import type { Check } from '../../checkers/check.ts'
+import { CompleteJoinCheck } from '../../checkers/complete-join.ts'
+import { HealedLinksCheck } from '../../checkers/healed-links.ts'
+import { ReplayedEventsCheck } from '../../checkers/replayed-events.ts'
+import { TimelinessCheck } from '../../checkers/timeliness.ts'
 
 /** These hold for generated scenarios. A user's may leave a link cut, or have any delay. */
 export const swarmChecks: readonly ((context: CheckContext) => Check)[] = [

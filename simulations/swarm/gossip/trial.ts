@@ -1,16 +1,16 @@
 /** Draws and runs the gossip scenario of a seed, and shrinks one that fails. */
-import { runScenario } from '../../scenarios/run.js'
-import type { Scenario } from '../../engine/scenario.js'
-import type { Transcript } from '../transcript.js'
-import { swarmChecks } from './checks.js'
-import { drawScenario } from './generators/draw.js'
+import { runScenario } from '../../scenarios/run.ts'
+import type { Scenario } from '../../engine/scenario.ts'
+import type { Transcript } from '../transcript.ts'
+import { swarmChecks } from './checks.ts'
+import { drawScenario } from './generators/draw.ts'
 import {
   createErrorTrial,
   shrinkFailure,
   type SeedTrial,
   type ShrinkResult,
-} from '../seed-trial.js'
-import { shrink } from '../shrink.js'
+} from '../seed-trial.ts'
+import { shrink } from '../shrink.ts'
 
 const MAX_SHRINK_RUNS = 600
 

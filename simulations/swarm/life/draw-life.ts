@@ -1,7 +1,7 @@
 /** Turns a seed into a life: a cluster, and the episodes of its routine. */
-import type { Millis } from '../../../src/base/machine.js'
-import { Random } from '../../../src/base/random.js'
-import { drawTightBalance } from '../ring/generators/draw-balance.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { Random } from '../../../src/base/random.ts'
+import { drawTightBalance } from '../ring/generators/draw-balance.ts'
 
 export const HOUR_MS: Millis = 3_600_000
 export const DAY_MS: Millis = 24 * HOUR_MS

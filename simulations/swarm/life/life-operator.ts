@@ -1,13 +1,13 @@
 /** The operator of a life. Each action notes its cause, and fails the life if its wait does not end. */
-import type { Address, Millis } from '../../../src/base/machine.js'
-import type { Random } from '../../../src/base/random.js'
-import type { RingChange } from '../../../src/cluster/change-request.js'
-import { DEFAULT_LOCK_TTL_MS } from '../../../src/cluster/lock-durations.js'
-import { findRingMember, type RingRecord } from '../../../src/cluster/record/record.js'
-import { injectFault } from '../../engine/fault.js'
-import type { VirtualHost } from '../../engine/host.js'
-import { awaitStopApproval } from '../ring/drills/agent-verdicts.js'
-import type { LivingCluster } from './living-cluster.js'
+import type { Address, Millis } from '../../../src/base/machine.ts'
+import type { Random } from '../../../src/base/random.ts'
+import type { RingChange } from '../../../src/cluster/change-request.ts'
+import { DEFAULT_LOCK_TTL_MS } from '../../../src/cluster/lock-durations.ts'
+import { findRingMember, type RingRecord } from '../../../src/cluster/record/record.ts'
+import { injectFault } from '../../engine/fault.ts'
+import type { VirtualHost } from '../../engine/host.ts'
+import { awaitStopApproval } from '../ring/drills/agent-verdicts.ts'
+import type { LivingCluster } from './living-cluster.ts'
 
 const SEED_COUNT = 3
 

@@ -2,7 +2,7 @@
  * Coverage counters of a lock simulation. If a counter stays 0 across a whole swarm, the swarm has
  * not tested that case.
  */
-import { INITIAL_LONG_SPAN_COUNTS } from '../long-spans.js'
+import { INITIAL_LONG_SPAN_COUNTS } from '../long-spans.ts'
 
 export const ZERO_LOCK_COUNTS = {
   grants: 0,

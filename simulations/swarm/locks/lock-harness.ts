@@ -2,17 +2,17 @@
  * The simulated agents of a lock run, with their clients and the checks that observe them. Both
  * phases of a run use it to start and kill agents, and to find out which of them can vote.
  */
-import type { Millis } from '../../../src/base/machine.js'
-import { Random } from '../../../src/base/random.js'
-import { majority } from '../../../src/cluster/record/record.js'
-import type { HostId } from '../../../src/gossip/identity.js'
-import type { LockEvent } from '../../../src/locks/lock-event.js'
-import { LockChecks } from './checkers/lock-checks.js'
-import { SimulatedLockClients } from './simulated-parts/lock-clients.js'
-import { hasAccurateClocks, hasNoStaleDisks, type LockScenario } from './lock-scenario.js'
-import { LockWorld, type VirtualLockHost } from './simulated-parts/lock-world.js'
-import { ValueChecks } from './checkers/value-checks.js'
-import { ValueWriters } from './simulated-parts/value-writers.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { Random } from '../../../src/base/random.ts'
+import { majority } from '../../../src/cluster/record/record.ts'
+import type { HostId } from '../../../src/gossip/identity.ts'
+import type { LockEvent } from '../../../src/locks/lock-event.ts'
+import { LockChecks } from './checkers/lock-checks.ts'
+import { SimulatedLockClients } from './simulated-parts/lock-clients.ts'
+import { hasAccurateClocks, hasNoStaleDisks, type LockScenario } from './lock-scenario.ts'
+import { LockWorld, type VirtualLockHost } from './simulated-parts/lock-world.ts'
+import { ValueChecks } from './checkers/value-checks.ts'
+import { ValueWriters } from './simulated-parts/value-writers.ts'
 
 /** After a reset of the lock state, new voters wait out the longest possible lease. */
 export const GRACE_PERIOD_MS: Millis = 60_000

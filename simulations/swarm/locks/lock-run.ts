@@ -5,15 +5,15 @@
  *
  * `lock-scenario.ts` describes the fault kinds, and `lock-counts.ts` the counters.
  */
-import type { Millis } from '../../../src/base/machine.js'
-import type { Violation } from '../../checkers/check.js'
-import type { Transcript } from '../transcript.js'
-import type { LockCounts } from './lock-counts.js'
-import { injectLockFault } from './simulated-parts/lock-faults.js'
-import { hasStaleDisk, LockHarness } from './lock-harness.js'
-import { checkLockLiveness } from './checkers/lock-liveness.js'
-import { runLongSpans } from './long-span-phase.js'
-import type { LockScenario } from './lock-scenario.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { Violation } from '../../checkers/check.ts'
+import type { Transcript } from '../transcript.ts'
+import type { LockCounts } from './lock-counts.ts'
+import { injectLockFault } from './simulated-parts/lock-faults.ts'
+import { hasStaleDisk, LockHarness } from './lock-harness.ts'
+import { checkLockLiveness } from './checkers/lock-liveness.ts'
+import { runLongSpans } from './long-span-phase.ts'
+import type { LockScenario } from './lock-scenario.ts'
 
 export interface LockOutcome {
   readonly violations: readonly Violation[]

@@ -3,10 +3,10 @@
  *
  * This is also the format of scenario files. A `span` is a duration.
  */
-import type { Millis } from '../../../src/base/machine.js'
-import type { Disturbance } from '../../engine/disturbance.js'
-import type { Link } from '../../engine/links.js'
-import type { LongSpan } from '../long-spans.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { Disturbance } from '../../engine/disturbance.ts'
+import type { Link } from '../../engine/links.ts'
+import type { LongSpan } from '../long-spans.ts'
 
 export interface LockLoad {
   /** Number of clients per agent. */

@@ -1,15 +1,15 @@
 /** Generates and runs the lock scenario of a seed, and shrinks failing scenarios. */
-import { shrinkSteps, type Fails } from '../shrink.js'
+import { shrinkSteps, type Fails } from '../shrink.ts'
 import {
   shrinkFailure,
   createErrorTrial,
   type ShrinkResult,
   type SeedTrial,
-} from '../seed-trial.js'
-import type { Transcript } from '../transcript.js'
-import { generateLockScenario } from './generators/generate-lock-scenario.js'
-import { runLockScenario } from './lock-run.js'
-import type { LockScenario } from './lock-scenario.js'
+} from '../seed-trial.ts'
+import type { Transcript } from '../transcript.ts'
+import { generateLockScenario } from './generators/generate-lock-scenario.ts'
+import { runLockScenario } from './lock-run.ts'
+import type { LockScenario } from './lock-scenario.ts'
 
 /** Maximum number of runs spent on shrinking one scenario. */
 const MAX_SHRINK_RUNS = 400

@@ -2,11 +2,11 @@
  * Runs the long spans of a lock scenario. Clients work around the start and the end of each, so
  * that a span catches holders and waiters. In between, the agents let their sessions expire.
  */
-import type { Millis } from '../../../src/base/machine.js'
-import { skipIdleTime } from '../../engine/idle-time.js'
-import { classifySpan, listEndFaults, listStartFaults, type LongSpan } from '../long-spans.js'
-import type { LockHarness } from './lock-harness.js'
-import { injectLockFault } from './simulated-parts/lock-faults.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { skipIdleTime } from '../../engine/idle-time.ts'
+import { classifySpan, listEndFaults, listStartFaults, type LongSpan } from '../long-spans.ts'
+import type { LockHarness } from './lock-harness.ts'
+import { injectLockFault } from './simulated-parts/lock-faults.ts'
 
 /** Clients work for this long before and after each start and end of a span. */
 const LOAD_MS: Millis = 500

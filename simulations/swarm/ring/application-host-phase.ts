@@ -2,17 +2,17 @@
  * The last phase of some runs: application hosts join the sound ring, which then restarts, recovers
  * or is rebuilt. The hosts must hold up nothing but a rebuild, and the doctor must name them then.
  */
-import type { Millis } from '../../../src/base/machine.js'
-import { Random } from '../../../src/base/random.js'
-import { findRingMember, getClusterId } from '../../../src/cluster/record/record.js'
-import { injectFault } from '../../engine/fault.js'
-import type { VirtualHost } from '../../engine/host.js'
-import { checkDatacenterRemoval } from './checkers/final-removal-check.js'
-import { computeWaitBounds } from './checkers/wait-bounds.js'
-import { canRunRemovalEpisode } from './datacenter-removal/removal-episode.js'
-import type { RingCluster } from './ring-cluster.js'
-import type { ApplicationHostPlan } from './ring-scenario.js'
-import { listHostFindings } from './simulated-parts/virtual-agent.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { Random } from '../../../src/base/random.ts'
+import { findRingMember, getClusterId } from '../../../src/cluster/record/record.ts'
+import { injectFault } from '../../engine/fault.ts'
+import type { VirtualHost } from '../../engine/host.ts'
+import { checkDatacenterRemoval } from './checkers/final-removal-check.ts'
+import { computeWaitBounds } from './checkers/wait-bounds.ts'
+import { canRunRemovalEpisode } from './datacenter-removal/removal-episode.ts'
+import type { RingCluster } from './ring-cluster.ts'
+import type { ApplicationHostPlan } from './ring-scenario.ts'
+import { listHostFindings } from './simulated-parts/virtual-agent.ts'
 
 const POLL_INTERVAL_MS: Millis = 1000
 /** A node retries the members that are down only now and then. */

@@ -1,4 +1,4 @@
-import { decodeRowVersion } from '../../../src/features/kv/core/version.js'
+import { decodeRowVersion } from '../../../src/features/kv/core/version.ts'
 
 /** The keyspace of the simulated clients. */
 export const KEYSPACE = 'shop'

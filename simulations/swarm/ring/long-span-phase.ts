@@ -2,12 +2,12 @@
  * Runs the long spans of a ring-change scenario. Clients work around the start and the end of each,
  * so that absent replicas miss writes and deletions, and serve requests as soon as they return.
  */
-import type { Millis } from '../../../src/base/machine.js'
-import { injectFault } from '../../engine/fault.js'
-import { skipIdleTime } from '../../engine/idle-time.js'
-import { classifySpan, listEndFaults, listStartFaults } from '../long-spans.js'
-import type { RingCluster } from './ring-cluster.js'
-import { performAction, type RingLongSpan } from './ring-scenario.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { injectFault } from '../../engine/fault.ts'
+import { skipIdleTime } from '../../engine/idle-time.ts'
+import { classifySpan, listEndFaults, listStartFaults } from '../long-spans.ts'
+import type { RingCluster } from './ring-cluster.ts'
+import { performAction, type RingLongSpan } from './ring-scenario.ts'
 
 /** Clients work for this long before and after each start and end of a span. */
 const LOAD_MS: Millis = 2000

@@ -1,8 +1,8 @@
 /** Plays the address changes and the full shutdown that precede the faults of a scenario. */
-import type { Millis } from '../../../src/base/machine.js'
-import { injectFault } from '../../engine/fault.js'
-import type { World } from '../../engine/world.js'
-import type { RingPrelude } from './ring-scenario.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { injectFault } from '../../engine/fault.ts'
+import type { World } from '../../engine/world.ts'
+import type { RingPrelude } from './ring-scenario.ts'
 
 /** The time between two nodes of a rolling restart or shutdown. */
 const ROLLING_INTERVAL: Millis = 2000

@@ -2,14 +2,14 @@
  * The liveness checks of a ring-change run. Once the faults have ended, all running nodes must agree
  * on the ring, and every pending change must end.
  */
-import type { Millis } from '../../../src/base/machine.js'
-import type { World } from '../../engine/world.js'
-import { correctClocks, isBlockedForGood } from './simulated-parts/operator-cleanup.js'
-import type { RingCluster } from './ring-cluster.js'
-import { OPERATOR_INTERVAL_MS, type RingOperator } from './simulated-parts/ring-operator.js'
-import type { Policies, RingScenario } from './ring-scenario.js'
-import { checkRepeatedMovements } from './checkers/repeated-movements.js'
-import { checkWaits } from './checkers/wait-checks.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { World } from '../../engine/world.ts'
+import { correctClocks, isBlockedForGood } from './simulated-parts/operator-cleanup.ts'
+import type { RingCluster } from './ring-cluster.ts'
+import { OPERATOR_INTERVAL_MS, type RingOperator } from './simulated-parts/ring-operator.ts'
+import type { Policies, RingScenario } from './ring-scenario.ts'
+import { checkRepeatedMovements } from './checkers/repeated-movements.ts'
+import { checkWaits } from './checkers/wait-checks.ts'
 
 export type RecoveryOutcome =
   /** `after` is the time until all running nodes agreed. */

@@ -2,7 +2,7 @@
  * Coverage counters for a ring-change run. A count that stays 0 across a whole swarm means that the
  * case was never tested.
  */
-import { INITIAL_LONG_SPAN_COUNTS } from '../long-spans.js'
+import { INITIAL_LONG_SPAN_COUNTS } from '../long-spans.ts'
 
 export const INITIAL_RING_COUNTS = {
   ...INITIAL_LONG_SPAN_COUNTS,

@@ -4,36 +4,36 @@
  * must agree on the ring, every acknowledged row must be readable, and repair must make all
  * replicas equal.
  */
-import type { Millis } from '../../../src/base/machine.js'
-import type { RunOutcome } from '../../scenarios/run.js'
-import type { Transcript } from '../transcript.js'
-import { runApplicationHostPhase } from './application-host-phase.js'
-import { SimulatedApplication } from './application/application.js'
-import { findDataAgent } from './simulated-parts/data-agent.js'
-import { runDrill } from './drills/drill.js'
-import { checkFailover } from './checkers/failover-check.js'
-import { checkAllRowsReadable, checkSnapshot } from './checkers/final-read-checks.js'
-import { checkDatacenterRemoval } from './checkers/final-removal-check.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { RunOutcome } from '../../scenarios/run.ts'
+import type { Transcript } from '../transcript.ts'
+import { runApplicationHostPhase } from './application-host-phase.ts'
+import { SimulatedApplication } from './application/application.ts'
+import { findDataAgent } from './simulated-parts/data-agent.ts'
+import { runDrill } from './drills/drill.ts'
+import { checkFailover } from './checkers/failover-check.ts'
+import { checkAllRowsReadable, checkSnapshot } from './checkers/final-read-checks.ts'
+import { checkDatacenterRemoval } from './checkers/final-removal-check.ts'
 import {
   checkHandoverCompletes,
   checkRepair,
   checkRepairSchedule,
   MAX_WRITE_RESPONSE_MS,
-} from './checkers/final-repair-checks.js'
-import { checkBesideMembers } from './checkers/member-checks.js'
-import { checkNewAddress } from './checkers/new-address-check.js'
-import { checkHealed, sampleOutage, scheduleBystanderCheck } from './checkers/outage-checks.js'
-import { checkQuietEnd } from './checkers/quiet-checks.js'
-import { runLongSpans } from './long-span-phase.js'
+} from './checkers/final-repair-checks.ts'
+import { checkBesideMembers } from './checkers/member-checks.ts'
+import { checkNewAddress } from './checkers/new-address-check.ts'
+import { checkHealed, sampleOutage, scheduleBystanderCheck } from './checkers/outage-checks.ts'
+import { checkQuietEnd } from './checkers/quiet-checks.ts'
+import { runLongSpans } from './long-span-phase.ts'
 import {
   checkPoliciesFinish,
   checkProgressWithDeadNode,
   checkWaitsForDeadNodes,
   runRecoveryPhase,
-} from './recovery-phase.js'
-import { RingCluster, RunEnded } from './ring-cluster.js'
-import type { RingCounts } from './ring-counts.js'
-import { RingOperator } from './simulated-parts/ring-operator.js'
+} from './recovery-phase.ts'
+import { RingCluster, RunEnded } from './ring-cluster.ts'
+import type { RingCounts } from './ring-counts.ts'
+import { RingOperator } from './simulated-parts/ring-operator.ts'
 import {
   hasRepair,
   performAction,
@@ -41,10 +41,10 @@ import {
   type RingLongSpan,
   type RingScenario,
   type RingStep,
-} from './ring-scenario.js'
-import { setUpRing } from './ring-setup.js'
-import { isPathFault } from './simulated-parts/path-faults.js'
-import { applyRowFault, isRowFault } from './simulated-parts/row-faults.js'
+} from './ring-scenario.ts'
+import { setUpRing } from './ring-setup.ts'
+import { isPathFault } from './simulated-parts/path-faults.ts'
+import { applyRowFault, isRowFault } from './simulated-parts/row-faults.ts'
 
 export interface RingOutcome extends Omit<RunOutcome, 'counts' | 'measures'> {
   readonly counts: RingCounts

@@ -1,16 +1,16 @@
 /** Brings the cluster of a ring-change run into the state in which clients and faults start. */
-import { assertDefined } from '../../../src/base/assert.js'
-import type { Millis } from '../../../src/base/machine.js'
-import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
-import { updateCommittee } from '../../../src/cluster/plan/committee.js'
-import { encodeRecord, type EncodedRecord } from '../../../src/cluster/record/record-codec.js'
-import { getClusterId, type ConfigEntry } from '../../../src/cluster/record/record.js'
-import { toThresholdEntries } from '../../../src/cluster/record/size-thresholds.js'
-import type { VirtualHost } from '../../engine/host.js'
-import { KEYSPACE } from './keyspace.js'
-import { playPrelude } from './prelude.js'
-import type { RingCluster } from './ring-cluster.js'
-import { createKeyspaceChange, performAction, type RingPrelude } from './ring-scenario.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { Millis } from '../../../src/base/machine.ts'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.ts'
+import { updateCommittee } from '../../../src/cluster/plan/committee.ts'
+import { encodeRecord, type EncodedRecord } from '../../../src/cluster/record/record-codec.ts'
+import { getClusterId, type ConfigEntry } from '../../../src/cluster/record/record.ts'
+import { toThresholdEntries } from '../../../src/cluster/record/size-thresholds.ts'
+import type { VirtualHost } from '../../engine/host.ts'
+import { KEYSPACE } from './keyspace.ts'
+import { playPrelude } from './prelude.ts'
+import type { RingCluster } from './ring-cluster.ts'
+import { createKeyspaceChange, performAction, type RingPrelude } from './ring-scenario.ts'
 
 const SETUP_TIMEOUT_MS: Millis = 20_000
 const SETUP_POLL_MS: Millis = 50

@@ -1,17 +1,17 @@
 /** Draws and runs the ring-change scenario of a seed, and shrinks it if it fails. */
 import process from 'node:process'
 import { setImmediate } from 'node:timers/promises'
-import { shrinkSteps, type Fails } from '../shrink.js'
+import { shrinkSteps, type Fails } from '../shrink.ts'
 import {
   shrinkFailure,
   createErrorTrial,
   type ShrinkResult,
   type SeedTrial,
-} from '../seed-trial.js'
-import type { Transcript } from '../transcript.js'
-import { drawRingScenario } from './generators/draw-ring.js'
-import { runRing } from './ring-run.js'
-import type { RingScenario } from './ring-scenario.js'
+} from '../seed-trial.ts'
+import type { Transcript } from '../transcript.ts'
+import { drawRingScenario } from './generators/draw-ring.ts'
+import { runRing } from './ring-run.ts'
+import type { RingScenario } from './ring-scenario.ts'
 
 const MAX_SHRINK_RUNS = 200
 

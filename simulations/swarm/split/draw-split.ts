@@ -1,6 +1,6 @@
 /** Draws a partition behind which new ephemeral instances bootstrap rings of their own. */
-import type { Millis } from '../../../src/base/machine.js'
-import { Random } from '../../../src/base/random.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { Random } from '../../../src/base/random.ts'
 
 /** What happens to the cluster while its rings dissolve. */
 export type SplitMishap = 'none' | 'second partition' | 'pause' | 'crash'

@@ -1,7 +1,7 @@
 /** Lets every instance contend for one lock, and records the holds as the instances see them. */
-import type { Millis } from '../../../src/base/machine.js'
-import type { VirtualHost } from '../../engine/host.js'
-import type { World } from '../../engine/world.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { VirtualHost } from '../../engine/host.ts'
+import type { World } from '../../engine/world.ts'
 
 export interface Hold {
   readonly by: string

@@ -2,14 +2,14 @@
  * Splits a cluster of ephemeral instances into several rings, heals the partition, and checks that
  * one ring and one holder remain, whose fencing token exceeds all earlier ones.
  */
-import { AGENT_LOCK_TTL_MS } from '../../../src/cluster/lock-durations.js'
-import type { Millis } from '../../../src/base/machine.js'
-import { MAX_SESSION_TTL_MS } from '../../../src/locks/timing.js'
-import { Node } from '../../../src/node/node.js'
-import type { VirtualHost } from '../../engine/host.js'
-import { World } from '../../engine/world.js'
-import type { SplitScenario } from './draw-split.js'
-import { Contenders } from './split-contenders.js'
+import { AGENT_LOCK_TTL_MS } from '../../../src/cluster/lock-durations.ts'
+import type { Millis } from '../../../src/base/machine.ts'
+import { MAX_SESSION_TTL_MS } from '../../../src/locks/timing.ts'
+import { Node } from '../../../src/node/node.ts'
+import type { VirtualHost } from '../../engine/host.ts'
+import { World } from '../../engine/world.ts'
+import type { SplitScenario } from './draw-split.ts'
+import { Contenders } from './split-contenders.ts'
 
 /** The documented time in which two rings that meet become one, with one holder. */
 const HEALING_MS: Millis = 30_000

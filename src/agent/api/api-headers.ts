@@ -1,7 +1,7 @@
 /** The current user's API token, for applications that call the HTTP API. */
-import { ClientError } from '../../client/client-error.js'
-import { readUserToken, type Environment } from '../../client/user-token.js'
-import { OperatorError } from '../failure.js'
+import { ClientError } from '../../client/client-error.ts'
+import { readUserToken, type Environment } from '../../client/user-token.ts'
+import { OperatorError } from '../failure.ts'
 
 /**
  * Returns the authorization header for an agent's HTTP API, or no headers if the current user has

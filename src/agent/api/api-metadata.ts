@@ -2,11 +2,11 @@
  * Each node gossips the address of its API, so that a CLI command can contact the node that it
  * names.
  */
-import { API_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
-import { joinAddress, splitAddress } from '../../base/address.js'
-import type { Address } from '../../base/machine.js'
-import { readUtf8 } from '../../base/utf8.js'
-import type { MemberView } from '../../gossip/view.js'
+import { API_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.ts'
+import { joinAddress, splitAddress } from '../../base/address.ts'
+import type { Address } from '../../base/machine.ts'
+import { readUtf8 } from '../../base/utf8.ts'
+import type { MemberView } from '../../gossip/view.ts'
 
 /**
  * Encodes the API address as a metadata value. Returns null if the API does not listen on a TCP

@@ -1,9 +1,9 @@
 /** The API's authentication and TLS, which the security feature implements. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Server } from 'node:https'
-import type { Role } from '../../client/route-declaration.js'
-import type { FindingReporter } from '../health/local-findings.js'
-import type { HttpResponse } from './http-response.js'
+import type { Role } from '../../client/route-declaration.ts'
+import type { FindingReporter } from '../health/local-findings.ts'
+import type { HttpResponse } from './http-response.ts'
 
 export interface AccessControl {
   /** Starts reporting problems with the tokens file as findings. */

@@ -1,11 +1,11 @@
 /** The response of an application host to a request that only a member of the ring can serve. */
-import { splitAddress } from '../../base/address.js'
-import { findRingMember } from '../../cluster/record/record.js'
-import { isOnApplicationHost } from '../../gossip/gossip-only.js'
-import { isLiveMember } from '../../gossip/member-status.js'
-import { errorResponse } from './error-response.js'
-import type { HttpResponse } from './http-response.js'
-import type { ApiSources } from './sources.js'
+import { splitAddress } from '../../base/address.ts'
+import { findRingMember } from '../../cluster/record/record.ts'
+import { isOnApplicationHost } from '../../gossip/gossip-only.ts'
+import { isLiveMember } from '../../gossip/member-status.ts'
+import { errorResponse } from './error-response.ts'
+import type { HttpResponse } from './http-response.ts'
+import type { ApiSources } from './sources.ts'
 
 const MAX_NAMED_MEMBERS = 5
 

@@ -2,11 +2,11 @@
  * What the agent's API and the Consul-compatible API both do with a request that changes state:
  * they keep tokens out of that state, and record who asked.
  */
-import { containsToken, redactSecrets, stripPrivateFields } from '../../base/secrets.js'
-import { errorResponse } from './error-response.js'
-import type { HttpResponse } from './http-response.js'
-import { decodePathSegment } from './request-validation.js'
-import type { ApiSources, OperatorAction } from './sources.js'
+import { containsToken, redactSecrets, stripPrivateFields } from '../../base/secrets.ts'
+import { errorResponse } from './error-response.ts'
+import type { HttpResponse } from './http-response.ts'
+import { decodePathSegment } from './request-validation.ts'
+import type { ApiSources, OperatorAction } from './sources.ts'
 
 /** Limit on how much of an operator's request body is logged. */
 const MAX_AUDITED_BODY_CHARS = 300

@@ -2,7 +2,7 @@
 import type { IncomingMessage } from 'node:http'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
-import { HttpResponse } from './http-response.js'
+import { HttpResponse } from './http-response.ts'
 
 /** Smaller responses are not worth compressing. */
 const MIN_COMPRESSED_BYTES = 1024

@@ -1,14 +1,14 @@
 /** Chooses the API's address from the settings, and opens the API there. */
-import { msg, setting } from '../../base/message.js'
-import { isExplicitlySet } from '../configuration/origins.js'
-import { coreAgentSettings, parseApiAddress } from '../configuration/settings.js'
-import type { ApiListenAddress } from '../configuration/settings.js'
-import { logMessage } from '../events/log.js'
-import { OperatorError } from '../failure.js'
-import type { ListenContext, SecurityProvider } from '../feature.js'
-import { isBeyondLoopback } from '../health/unauthenticated-api.js'
-import { usesDefaultBind, withFreePort } from '../joining/local-discovery.js'
-import { openApi, type Api } from './server.js'
+import { msg, setting } from '../../base/message.ts'
+import { isExplicitlySet } from '../configuration/origins.ts'
+import { coreAgentSettings, parseApiAddress } from '../configuration/settings.ts'
+import type { ApiListenAddress } from '../configuration/settings.ts'
+import { logMessage } from '../events/log.ts'
+import { OperatorError } from '../failure.ts'
+import type { ListenContext, SecurityProvider } from '../feature.ts'
+import { isBeyondLoopback } from '../health/unauthenticated-api.ts'
+import { usesDefaultBind, withFreePort } from '../joining/local-discovery.ts'
+import { openApi, type Api } from './server.ts'
 
 /** End of the warning logged if other hosts can reach an API that uses tokens without HTTPS. */
 const PLAIN_HTTP_API_WARNING = msg`accepts API tokens over plain HTTP, so they can be read on the network. Set

@@ -5,10 +5,10 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import { InFlightMap } from '../../base/in-flight-map.js'
-import { ConnectionLimiter } from '../net/connection-limiter.js'
-import { maxHeaderSize, type WebServer } from './web-server.js'
-import { createErrorBody, type ErrorBody } from './error-response.js'
+import { InFlightMap } from '../../base/in-flight-map.ts'
+import { ConnectionLimiter } from '../net/connection-limiter.ts'
+import { maxHeaderSize, type WebServer } from './web-server.ts'
+import { createErrorBody, type ErrorBody } from './error-response.ts'
 
 /** About twice what a 1,000-node cluster needs if every node has a client on this agent. */
 export const MAX_API_CONNECTIONS = 2048

@@ -1,6 +1,6 @@
 /** Resets API connections. Node can reset only a TCP socket, and does not expose that of a TLS socket. */
 import type { Socket } from 'node:net'
-import type { WebServer } from './web-server.js'
+import type { WebServer } from './web-server.ts'
 
 /** The TCP socket under each TLS socket. */
 const tcpSockets = new WeakMap<Socket, Socket>()

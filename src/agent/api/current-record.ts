@@ -2,15 +2,15 @@
  * Checks with a quorum of the ring voters that this agent's record is the latest. Gossip cannot show
  * that, because an agent that is cut off takes its peers to be up for some time.
  */
-import type { Millis } from '../../base/machine.js'
+import type { Millis } from '../../base/machine.ts'
 import {
   findBannedNode,
   getRingVoters,
   isQuorum,
   type RingRecord,
-} from '../../cluster/record/record.js'
-import type { HostId } from '../../gossip/identity.js'
-import type { ApiSources } from './sources.js'
+} from '../../cluster/record/record.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import type { ApiSources } from './sources.ts'
 
 /** Resolves to true as soon as a majority of the voters has reported no later epoch. */
 export function isCurrentRecord(

@@ -1,17 +1,17 @@
 /** Warns of what a cluster-wide value of the failure detector, or its removal, does to the members. */
-import { formatList } from '../../base/format-list.js'
-import type { RingChange } from '../../cluster/change-request.js'
-import { isDetectorSetting, parseDetectorOverrides } from '../../cluster/detector-overrides.js'
-import type { RingRecord } from '../../cluster/record/record.js'
-import type { DetectorSettings } from '../../gossip/detector/detector-settings.js'
-import { isLiveMember } from '../../gossip/member-status.js'
-import { findSettingConflicts } from '../../gossip/setting-conflicts.js'
-import type { GossipView, MemberView } from '../../gossip/view.js'
+import { formatList } from '../../base/format-list.ts'
+import type { RingChange } from '../../cluster/change-request.ts'
+import { isDetectorSetting, parseDetectorOverrides } from '../../cluster/detector-overrides.ts'
+import type { RingRecord } from '../../cluster/record/record.ts'
+import type { DetectorSettings } from '../../gossip/detector/detector-settings.ts'
+import { isLiveMember } from '../../gossip/member-status.ts'
+import { findSettingConflicts } from '../../gossip/setting-conflicts.ts'
+import type { GossipView, MemberView } from '../../gossip/view.ts'
 import {
   findMemberSettings,
   followsDetectorOverrides,
   toGossipSettings,
-} from '../configuration/uniform-settings.js'
+} from '../configuration/uniform-settings.ts'
 
 /** The API returns this as JSON, so the field names and the codes are frozen. */
 export interface DetectorWarning {

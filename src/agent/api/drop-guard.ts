@@ -3,15 +3,15 @@
  * off. It then goes on acknowledging rows for the old keyspace, also after a new one has taken its
  * name, and deletes them when it returns.
  */
-import { manualStep, type AdvisedStep } from '../../base/advice.js'
-import { formatList } from '../../base/format-list.js'
-import { getStoreKinds } from '../../cluster/changes/wire/streaming-metadata.js'
-import { createCommandStep } from '../../cluster/plan/step.js'
-import { majority, type RecordMember, type RingRecord } from '../../cluster/record/record.js'
-import type { HostId } from '../../gossip/identity.js'
-import type { GossipView } from '../../gossip/view.js'
-import { listDownMembers } from '../../reports/cluster-description.js'
-import { listQuorumGroups } from '../../reports/quorums.js'
+import { manualStep, type AdvisedStep } from '../../base/advice.ts'
+import { formatList } from '../../base/format-list.ts'
+import { getStoreKinds } from '../../cluster/changes/wire/streaming-metadata.ts'
+import { createCommandStep } from '../../cluster/plan/step.ts'
+import { majority, type RecordMember, type RingRecord } from '../../cluster/record/record.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import type { GossipView } from '../../gossip/view.ts'
+import { listDownMembers } from '../../reports/cluster-description.ts'
+import { listQuorumGroups } from '../../reports/quorums.ts'
 
 const OVERRIDE_FLAG = '--accept-data-loss'
 

@@ -2,16 +2,16 @@
  * The API's error format: `{ error: { code, message, next } }`, with a stable code and a suggested
  * next step. Messages may quote the rejected input, so they are redacted and truncated.
  */
-import { manualStep, formatSteps, toApiStep, type AdvisedStep } from '../../base/advice.js'
+import { manualStep, formatSteps, toApiStep, type AdvisedStep } from '../../base/advice.ts'
 import {
   command,
   msg,
   StructuredMessage,
   type MessageText,
   type MessagePart,
-} from '../../base/message.js'
-import { redactSecrets } from '../../base/secrets.js'
-import { HttpResponse } from './http-response.js'
+} from '../../base/message.ts'
+import { redactSecrets } from '../../base/secrets.ts'
+import { HttpResponse } from './http-response.ts'
 
 /**
  * Length limits for a message and for each word or quoted string in it. They matter because a batch

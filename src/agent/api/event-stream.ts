@@ -4,12 +4,12 @@
  * longer retained.
  */
 import type { ServerResponse } from 'node:http'
-import { flattenEvent, type EmittedEvent } from '../events/event-types.js'
-import type { Journal } from '../events/journal.js'
-import { PrivateStream, type MayRead } from './private-stream.js'
-import { withholdFromEvent } from './private-texts.js'
-import { StreamSet } from './stream-set.js'
-import type { Scope } from '../system/scope.js'
+import { flattenEvent, type EmittedEvent } from '../events/event-types.ts'
+import type { Journal } from '../events/journal.ts'
+import { PrivateStream, type MayRead } from './private-stream.ts'
+import { withholdFromEvent } from './private-texts.ts'
+import { StreamSet } from './stream-set.ts'
+import type { Scope } from '../system/scope.ts'
 
 export interface EventFilter {
   readonly lastEventId: string | undefined

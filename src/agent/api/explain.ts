@@ -1,13 +1,13 @@
 /** `GET /v1/explain/NODE`: the evidence behind a node's liveness status, in order. */
-import { toApiStep } from '../../base/advice.js'
-import type { Evidence, GossipView, ToleratedSilence } from '../../gossip/view.js'
-import type { HostId } from '../../gossip/identity.js'
-import { formatIsoTime } from '../events/iso-time.js'
-import type { AgentSources } from '../feature.js'
-import { wallTime } from '../system/clock.js'
-import { resolveNode, type KnownNode } from './resolve-node.js'
-import { collectFindings } from './ring-reports.js'
-import { HttpResponse } from './http-response.js'
+import { toApiStep } from '../../base/advice.ts'
+import type { Evidence, GossipView, ToleratedSilence } from '../../gossip/view.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import { formatIsoTime } from '../events/iso-time.ts'
+import type { AgentSources } from '../feature.ts'
+import { wallTime } from '../system/clock.ts'
+import { resolveNode, type KnownNode } from './resolve-node.ts'
+import { collectFindings } from './ring-reports.ts'
+import { HttpResponse } from './http-response.ts'
 
 /** Codes of doctor findings that a node is absent or, below, that its peers suspect it. */
 const ABSENCE_CODES = /^node\.(down|outside|banned)$/

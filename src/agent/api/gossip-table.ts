@@ -1,12 +1,12 @@
 /** `GET /v1/gossip`: the gossip state and metadata of every member. */
-import { RING_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.js'
-import { decodeRingState } from '../../cluster/changes/wire/ring-metadata.js'
-import { describeCluster } from '../../reports/cluster-description.js'
-import type { PeerView, RingView } from '../../reports/ring-view.js'
-import { readUtf8 } from '../../base/utf8.js'
-import type { HostId } from '../../gossip/identity.js'
-import type { Evidence, MetadataEntryView, GossipView, MemberView } from '../../gossip/view.js'
-import { formatIsoTime } from '../events/iso-time.js'
+import { RING_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.ts'
+import { decodeRingState } from '../../cluster/changes/wire/ring-metadata.ts'
+import { describeCluster } from '../../reports/cluster-description.ts'
+import type { PeerView, RingView } from '../../reports/ring-view.ts'
+import { readUtf8 } from '../../base/utf8.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import type { Evidence, MetadataEntryView, GossipView, MemberView } from '../../gossip/view.ts'
+import { formatIsoTime } from '../events/iso-time.ts'
 
 const PRINTABLE = /^[^\p{Cc}]*$/u
 

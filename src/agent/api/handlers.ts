@@ -2,45 +2,45 @@
  * The handlers of the kernel's routes in `client/routes.ts`; features handle the others. Handlers
  * run after the request has been authorized and its parameters and body validated.
  */
-import { containsToken } from '../../base/secrets.js'
-import { misplacedTokenResponse } from './audit.js'
-import { checkApplicationKey } from '../../base/metadata-keys.js'
-import { command, msg, setting } from '../../base/message.js'
-import { toSentence } from '../../base/sentence.js'
-import { ROLES, type Role } from '../../client/route-declaration.js'
-import { coreAgentSettings } from '../configuration/settings.js'
-import type { AgentSources, RouteSet } from '../feature.js'
-import type { AccessRules } from './api-security.js'
-import { HttpResponse, ALREADY_SENT } from './http-response.js'
-import type { RouteRequest, Handlers } from './route-handler.js'
-import { readBody } from './body.js'
-import { MAX_BODY_BYTES } from './upload-memory.js'
-import { serveChangeRequest } from './keyspace-drops.js'
-import { findChangeState } from '../../reports/change-state.js'
-import { EventStream } from './event-stream.js'
-import { serveExplanation } from './explain.js'
+import { containsToken } from '../../base/secrets.ts'
+import { misplacedTokenResponse } from './audit.ts'
+import { checkApplicationKey } from '../../base/metadata-keys.ts'
+import { command, msg, setting } from '../../base/message.ts'
+import { toSentence } from '../../base/sentence.ts'
+import { ROLES, type Role } from '../../client/route-declaration.ts'
+import { coreAgentSettings } from '../configuration/settings.ts'
+import type { AgentSources, RouteSet } from '../feature.ts'
+import type { AccessRules } from './api-security.ts'
+import { HttpResponse, ALREADY_SENT } from './http-response.ts'
+import type { RouteRequest, Handlers } from './route-handler.ts'
+import { readBody } from './body.ts'
+import { MAX_BODY_BYTES } from './upload-memory.ts'
+import { serveChangeRequest } from './keyspace-drops.ts'
+import { findChangeState } from '../../reports/change-state.ts'
+import { EventStream } from './event-stream.ts'
+import { serveExplanation } from './explain.ts'
 import type { IncomingMessage } from 'node:http'
-import { hasPrivateStoreAddress, redactStoreAddresses } from '../../reports/store-metadata.js'
-import { createGossipTable } from './gossip-table.js'
-import { createInfoReport } from './info.js'
-import { compressResponse } from './compression.js'
-import { parseWatchPosition, RecordStream } from './record-stream.js'
-import { errorResponse, noRingResponse } from './error-response.js'
-import type { HostId } from '../../gossip/identity.js'
-import { serveEndpoints, serveRanges, serveRing, serveStatus } from './ring-responses.js'
-import { createMovesReport } from './moves-report.js'
+import { hasPrivateStoreAddress, redactStoreAddresses } from '../../reports/store-metadata.ts'
+import { createGossipTable } from './gossip-table.ts'
+import { createInfoReport } from './info.ts'
+import { compressResponse } from './compression.ts'
+import { parseWatchPosition, RecordStream } from './record-stream.ts'
+import { errorResponse, noRingResponse } from './error-response.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import { serveEndpoints, serveRanges, serveRing, serveStatus } from './ring-responses.ts'
+import { createMovesReport } from './moves-report.ts'
 import {
   createClusterReport,
   createConfigReport,
   createCriticalCounter,
   createRepairReport,
   createSizesReport,
-} from './ring-reports.js'
-import type { ApiSources } from './sources.js'
-import { createTrafficReport } from './traffic.js'
-import { serveStop, serveStopCheck } from './stopping.js'
-import type { MayRead } from './private-stream.js'
-import { isOwner, mayReadPrivateTexts } from './user-check.js'
+} from './ring-reports.ts'
+import type { ApiSources } from './sources.ts'
+import { createTrafficReport } from './traffic.ts'
+import { serveStop, serveStopCheck } from './stopping.ts'
+import type { MayRead } from './private-stream.ts'
+import { isOwner, mayReadPrivateTexts } from './user-check.ts'
 
 export function createKernelRoutes(
   sources: AgentSources,
@@ -78,7 +78,7 @@ export function createKernelRoutes(
       roles: await getRoles(request),
     }),
     'GET /v1/openapi.json': async () => {
-      const { createOpenApiDocument } = await import('./openapi.js')
+      const { createOpenApiDocument } = await import('./openapi.ts')
       return new HttpResponse(200, createOpenApiDocument(sources.release))
     },
 
@@ -125,7 +125,7 @@ export function createKernelRoutes(
     'GET /v1/changes/:id': ({ params: { id } }) =>
       findChangeState(id, sources.ring()) ?? rejectUnknownChange(id),
     'POST /v1/datacenters/remove': async ({ body }) => {
-      const { serveDatacenterRemoval } = await import('./datacenter-removal.js')
+      const { serveDatacenterRemoval } = await import('./datacenter-removal.ts')
       return serveDatacenterRemoval(body, sources)
     },
     'PUT /v1/facts/:key': async ({ params, request, response }) => {

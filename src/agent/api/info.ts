@@ -1,18 +1,18 @@
 /** `GET /v1/info`: information about this agent, like `nodetool info`. */
 import { getHeapStatistics } from 'node:v8'
-import type { GossipView } from '../../gossip/view.js'
-import { assertDefined } from '../../base/assert.js'
-import { parseDetectorOverrides } from '../../cluster/detector-overrides.js'
-import { findBannedNode, type RingRecord } from '../../cluster/record/record.js'
-import { describeCluster } from '../../reports/cluster-description.js'
-import { describeBannedNode } from '../../reports/start-flags.js'
+import type { GossipView } from '../../gossip/view.ts'
+import { assertDefined } from '../../base/assert.ts'
+import { parseDetectorOverrides } from '../../cluster/detector-overrides.ts'
+import { findBannedNode, type RingRecord } from '../../cluster/record/record.ts'
+import { describeCluster } from '../../reports/cluster-description.ts'
+import { describeBannedNode } from '../../reports/start-flags.ts'
 import {
   applyOverrides,
   findMemberSettings,
   getUniformDefaults,
-} from '../configuration/uniform-settings.js'
-import { getLocalBuild } from '../system/release.js'
-import type { ApiSources } from './sources.js'
+} from '../configuration/uniform-settings.ts'
+import { getLocalBuild } from '../system/release.ts'
+import type { ApiSources } from './sources.ts'
 
 export function createInfoReport(sources: ApiSources) {
   const view = sources.view()

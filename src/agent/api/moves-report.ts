@@ -5,47 +5,47 @@
  * are streaming tasks, `drop` is a cleanup, `intents` are pending change requests, and `frozen`
  * means that the ring has no quorum.
  */
-import { formatSteps, toApiStep, type Advice } from '../../base/advice.js'
-import type { Millis, MonotonicMillis } from '../../base/machine.js'
-import { findMetadataValue, RING_METADATA_KEY } from '../../base/metadata-keys.js'
+import { formatSteps, toApiStep, type Advice } from '../../base/advice.ts'
+import type { Millis, MonotonicMillis } from '../../base/machine.ts'
+import { findMetadataValue, RING_METADATA_KEY } from '../../base/metadata-keys.ts'
 import {
   getStoreKinds,
   listStreamProgress,
   type NodeStreamProgress,
-} from '../../cluster/changes/wire/streaming-metadata.js'
+} from '../../cluster/changes/wire/streaming-metadata.ts'
 import {
   REQUEST_STATE_TEXTS,
   type RequestState,
-} from '../../cluster/changes/requests/request-texts.js'
-import { countAgreeingViews } from '../../reports/known-requests.js'
-import { adviseOnBlockedChange } from '../../reports/outage.js'
-import type { RingView } from '../../reports/ring-view.js'
-import { collectVotes, shouldGossipVotes } from '../../reports/vote-metadata.js'
-import { formatMoveLabel } from '../../cluster/plan/stages.js'
-import type { BlockedChange } from '../../cluster/plan/planner-result.js'
-import { getAffectedReplicas } from '../../cluster/plan/affected-ranges.js'
+} from '../../cluster/changes/requests/request-texts.ts'
+import { countAgreeingViews } from '../../reports/known-requests.ts'
+import { adviseOnBlockedChange } from '../../reports/outage.ts'
+import type { RingView } from '../../reports/ring-view.ts'
+import { collectVotes, shouldGossipVotes } from '../../reports/vote-metadata.ts'
+import { formatMoveLabel } from '../../cluster/plan/stages.ts'
+import type { BlockedChange } from '../../cluster/plan/planner-result.ts'
+import { getAffectedReplicas } from '../../cluster/plan/affected-ranges.ts'
 import {
   findMoveParts,
   listPartNodes,
   listMoveParts,
   toMoveId,
   type MovePart,
-} from '../../cluster/record/batch.js'
-import { getNodeName, type RingRecord } from '../../cluster/record/record.js'
+} from '../../cluster/record/batch.ts'
+import { getNodeName, type RingRecord } from '../../cluster/record/record.ts'
 import {
   formatChangeLabel,
   getJoiningNode,
   getRemovedHosts,
   type RingChange,
-} from '../../cluster/change-request.js'
-import type { HostId } from '../../gossip/identity.js'
-import { computeInformingPeriod } from '../../gossip/dissemination/informing-budget.js'
-import { isLiveMember } from '../../gossip/member-status.js'
-import type { GossipView } from '../../gossip/view.js'
-import { toStreamingResponse, toCleanupResponse } from './streaming-responses.js'
-import { monotonic, toWallTime } from '../system/clock.js'
-import type { ApiSources } from './sources.js'
-import { listBlockedChanges } from '../../reports/blocked-changes.js'
+} from '../../cluster/change-request.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import { computeInformingPeriod } from '../../gossip/dissemination/informing-budget.ts'
+import { isLiveMember } from '../../gossip/member-status.ts'
+import type { GossipView } from '../../gossip/view.ts'
+import { toStreamingResponse, toCleanupResponse } from './streaming-responses.ts'
+import { monotonic, toWallTime } from '../system/clock.ts'
+import type { ApiSources } from './sources.ts'
+import { listBlockedChanges } from '../../reports/blocked-changes.ts'
 
 /** How long a change request that ended without a decision stays in the report. */
 const ENDED_REQUEST_RETENTION_MS: Millis = 3_600_000

@@ -9,9 +9,9 @@ import {
   type RouteDeclaration,
   type MediaBody,
   type Schema,
-} from '../../client/route-declaration.js'
-import { namedSchemas, routes } from '../../client/routes.js'
-import { makeExplicit } from './explicit-schema.js'
+} from '../../client/route-declaration.ts'
+import { namedSchemas, routes } from '../../client/routes.ts'
+import { makeExplicit } from './explicit-schema.ts'
 
 type Body = Schema | MediaBody
 type Responses = RouteDeclaration['responses']

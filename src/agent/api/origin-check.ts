@@ -6,7 +6,7 @@
  */
 import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
-import { isLoopback } from '../../base/address.js'
+import { isLoopback } from '../../base/address.ts'
 
 export interface RequestHead {
   readonly host: string | undefined

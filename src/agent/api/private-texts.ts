@@ -4,22 +4,22 @@
  *
  * Each function returns undefined if there is nothing to withhold. The user is then not looked up.
  */
-import { command, msg } from '../../base/message.js'
+import { command, msg } from '../../base/message.ts'
 import {
   FINDINGS_METADATA_KEY,
   REQUESTS_METADATA_KEY,
   UNHEALTHY_SERVICES_METADATA_KEY,
-} from '../../base/metadata-keys.js'
-import type { DeepReadonly } from '../../client/response-types.js'
-import type { RouteResponse } from '../../client/route-types.js'
-import type { Route } from '../../client/routes.js'
-import { decodeChangeRequests } from '../../cluster/change-request.js'
-import { isCustomSetting } from '../../cluster/cluster-settings.js'
-import { hasCheckOutput, isCheckOutput, WITHHELD } from '../../reports/check-output.js'
-import { decodeFindings } from '../../reports/findings-metadata.js'
-import { decodeServiceHealth } from '../../reports/service-metadata.js'
-import type { EmittedEvent } from '../events/event-types.js'
-import { errorResponse } from './error-response.js'
+} from '../../base/metadata-keys.ts'
+import type { DeepReadonly } from '../../client/response-types.ts'
+import type { RouteResponse } from '../../client/route-types.ts'
+import type { Route } from '../../client/routes.ts'
+import { decodeChangeRequests } from '../../cluster/change-request.ts'
+import { isCustomSetting } from '../../cluster/cluster-settings.ts'
+import { hasCheckOutput, isCheckOutput, WITHHELD } from '../../reports/check-output.ts'
+import { decodeFindings } from '../../reports/findings-metadata.ts'
+import { decodeServiceHealth } from '../../reports/service-metadata.ts'
+import type { EmittedEvent } from '../events/event-types.ts'
+import { errorResponse } from './error-response.ts'
 
 type Body<R extends Route> = DeepReadonly<RouteResponse<R>>
 type Query = Readonly<Record<string, string>>

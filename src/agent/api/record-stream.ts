@@ -8,23 +8,23 @@
  * receives the records from that point again, with the next `generation`.
  */
 import type { ServerResponse } from 'node:http'
-import { formatMoveLabel } from '../../cluster/plan/stages.js'
-import { listMoveParts } from '../../cluster/record/batch.js'
-import type { EncodedRecord } from '../../cluster/record/record-codec.js'
-import { getClusterId, type RingRecord } from '../../cluster/record/record.js'
-import type { RingView } from '../../reports/ring-view.js'
-import { describeReplication } from '../../ring/replication.js'
-import type { Journal } from '../events/journal.js'
-import { PrivateStream, type MayRead } from './private-stream.js'
-import { withholdFromRecord } from './private-texts.js'
-import { StreamSet } from './stream-set.js'
+import { formatMoveLabel } from '../../cluster/plan/stages.ts'
+import { listMoveParts } from '../../cluster/record/batch.ts'
+import type { EncodedRecord } from '../../cluster/record/record-codec.ts'
+import { getClusterId, type RingRecord } from '../../cluster/record/record.ts'
+import type { RingView } from '../../reports/ring-view.ts'
+import { describeReplication } from '../../ring/replication.ts'
+import type { Journal } from '../events/journal.ts'
+import { PrivateStream, type MayRead } from './private-stream.ts'
+import { withholdFromRecord } from './private-texts.ts'
+import { StreamSet } from './stream-set.ts'
 import {
   describeReasons,
   readDecisions,
   toReasonFields,
   toReasonsJson,
-} from '../../cluster/record/record-reasons.js'
-import type { Scope } from '../system/scope.js'
+} from '../../cluster/record/record-reasons.ts'
+import type { Scope } from '../system/scope.ts'
 
 /**
  * The last record that a watcher has received. APIs that also accept a number treat it as the first

@@ -4,13 +4,13 @@
  * Other read-only routes ignore unknown input.
  */
 import type { IncomingMessage } from 'node:http'
-import { toSentence } from '../../base/sentence.js'
-import { findClosestName } from '../../base/closest-name.js'
-import type { RouteDeclaration } from '../../client/route-declaration.js'
-import { CLUSTER_ID_HEADER, HOST_ID_HEADER } from '../../client/identity-headers.js'
-import type { HttpResponse } from './http-response.js'
-import { errorResponse } from './error-response.js'
-import type { ApiSources } from './sources.js'
+import { toSentence } from '../../base/sentence.ts'
+import { findClosestName } from '../../base/closest-name.ts'
+import type { RouteDeclaration } from '../../client/route-declaration.ts'
+import { CLUSTER_ID_HEADER, HOST_ID_HEADER } from '../../client/identity-headers.ts'
+import type { HttpResponse } from './http-response.ts'
+import { errorResponse } from './error-response.ts'
+import type { ApiSources } from './sources.ts'
 
 export interface RequestTarget {
   readonly path: string

@@ -1,7 +1,7 @@
 /** Finds the declared route of a method and path. */
-import type { RouteDeclaration } from '../../client/route-declaration.js'
-import { routes, type Route } from '../../client/routes.js'
-import { decodePathSegment } from './request-validation.js'
+import type { RouteDeclaration } from '../../client/route-declaration.ts'
+import { routes, type Route } from '../../client/routes.ts'
+import { decodePathSegment } from './request-validation.ts'
 
 interface RouteMatch {
   readonly route: Route

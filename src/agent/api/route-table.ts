@@ -1,9 +1,9 @@
 /** Finds the handler of a route, among those of the kernel and of the features. */
-import type { Route } from '../../client/routes.js'
-import type { AgentSources, Feature, RouteSet } from '../feature.js'
-import type { AccessRules } from './api-security.js'
-import { createKernelRoutes } from './handlers.js'
-import type { AnyHandler } from './route-handler.js'
+import type { Route } from '../../client/routes.ts'
+import type { AgentSources, Feature, RouteSet } from '../feature.ts'
+import type { AccessRules } from './api-security.ts'
+import { createKernelRoutes } from './handlers.ts'
+import type { AnyHandler } from './route-handler.ts'
 
 export class RouteTable {
   private readonly sources: AgentSources

@@ -4,32 +4,32 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import * as v from 'valibot'
-import { tryParseJson } from '../../base/json.js'
-import { msg, setting } from '../../base/message.js'
+import { tryParseJson } from '../../base/json.ts'
+import { msg, setting } from '../../base/message.ts'
 import {
   getRequiredRole,
   type Role,
   type RouteDeclaration,
-} from '../../client/route-declaration.js'
-import { routes, type Route } from '../../client/routes.js'
-import { errorMessage } from '../../base/error-details.js'
-import type { AccessRules } from './api-security.js'
-import { HttpResponse, REQUEST_ID_HEADER, sendResponse, ALREADY_SENT } from './http-response.js'
-import { auditRequest, hasMisplacedToken, misplacedTokenResponse } from './audit.js'
-import { readText } from './body.js'
-import { createOriginCheck, getRequestHead, type PermittedHosts } from './origin-check.js'
-import { createRequestIdGenerator } from './request-id.js'
-import { RouteTable } from './route-table.js'
-import { createErrorBody, errorResponse } from './error-response.js'
-import type { AgentSources } from '../feature.js'
+} from '../../client/route-declaration.ts'
+import { routes, type Route } from '../../client/routes.ts'
+import { errorMessage } from '../../base/error-details.ts'
+import type { AccessRules } from './api-security.ts'
+import { HttpResponse, REQUEST_ID_HEADER, sendResponse, ALREADY_SENT } from './http-response.ts'
+import { auditRequest, hasMisplacedToken, misplacedTokenResponse } from './audit.ts'
+import { readText } from './body.ts'
+import { createOriginCheck, getRequestHead, type PermittedHosts } from './origin-check.ts'
+import { createRequestIdGenerator } from './request-id.ts'
+import { RouteTable } from './route-table.ts'
+import { createErrorBody, errorResponse } from './error-response.ts'
+import type { AgentSources } from '../feature.ts'
 import {
   rejectUnsupportedInput,
   parseRequestTarget,
   rejectMisdirectedRequest,
-} from './request-validation.js'
-import { isRoute, matchRoute } from './route-matching.js'
-import { withholdFromBody } from './private-texts.js'
-import { isOwner, mayReadPrivateTexts, otherUserResponse } from './user-check.js'
+} from './request-validation.ts'
+import { isRoute, matchRoute } from './route-matching.ts'
+import { withholdFromBody } from './private-texts.ts'
+import { isOwner, mayReadPrivateTexts, otherUserResponse } from './user-check.ts'
 
 export interface RequestHandler {
   handle(request: IncomingMessage, response: ServerResponse): Promise<void>

@@ -1,9 +1,9 @@
 /** Observes the seeds that have not responded, behind which a ring may exist. */
-import { formatList } from '../../base/format-list.js'
-import { command, msg, setting } from '../../base/message.js'
-import { isLiveMember } from '../../gossip/member-status.js'
-import { createObstacle, type Obstacle } from '../joining/obstacle.js'
-import type { ApiSources } from './sources.js'
+import { formatList } from '../../base/format-list.ts'
+import { command, msg, setting } from '../../base/message.ts'
+import { isLiveMember } from '../../gossip/member-status.ts'
+import { createObstacle, type Obstacle } from '../joining/obstacle.ts'
+import type { ApiSources } from './sources.ts'
 
 /** The API returns this as JSON, so the field names and the code are frozen. */
 export interface SilentSeedsWarning {

@@ -1,12 +1,12 @@
 /** `GET /v1/drain`, which asks whether this node can stop, and the routes that stop it. */
-import { command, msg } from '../../base/message.js'
-import { findStopObjections, isAlwaysNeeded } from '../../reports/stop-safety.js'
-import { errorResponse } from './error-response.js'
-import { HttpResponse } from './http-response.js'
-import { rejectUnknownField } from './request-validation.js'
-import { getRecentActivity } from './ring-reports.js'
-import type { RouteRequest } from './route-handler.js'
-import type { ApiSources } from './sources.js'
+import { command, msg } from '../../base/message.ts'
+import { findStopObjections, isAlwaysNeeded } from '../../reports/stop-safety.ts'
+import { errorResponse } from './error-response.ts'
+import { HttpResponse } from './http-response.ts'
+import { rejectUnknownField } from './request-validation.ts'
+import { getRecentActivity } from './ring-reports.ts'
+import type { RouteRequest } from './route-handler.ts'
+import type { ApiSources } from './sources.ts'
 
 /**
  * Matches a form field that requests a safe stop or a dry run: `{safe:true}`, `--if-safe`,

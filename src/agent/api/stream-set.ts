@@ -4,10 +4,10 @@
  * resume. Heartbeats keep idle streams alive.
  */
 import type { ServerResponse } from 'node:http'
-import type { Millis } from '../../base/machine.js'
-import { coreAgentSettings } from '../configuration/settings.js'
-import { KEEP_ALIVE_VALUE } from './http-response.js'
-import type { Scope } from '../system/scope.js'
+import type { Millis } from '../../base/machine.ts'
+import { coreAgentSettings } from '../configuration/settings.ts'
+import { KEEP_ALIVE_VALUE } from './http-response.ts'
+import type { Scope } from '../system/scope.ts'
 
 /** Enough for a few hundred events. */
 const DEFAULT_MAX_UNSENT_BYTES = 256 * 1024

@@ -2,13 +2,13 @@
  * Converts a node's streaming and cleanup tasks to their JSON form in the API. The field names are
  * public: `move` is the ID of a range movement. `spares` are ranges that the node no longer owns.
  */
-import type { RangeStreamTask, CleanupPermission, PendingStream } from '../../cluster/ring-event.js'
-import { getNodeName } from '../../cluster/record/record.js'
-import type { HostId } from '../../gossip/identity.js'
-import type { Range } from '../../ring/range.js'
-import { formatToken } from '../../ring/token.js'
-import type { ApiSources } from './sources.js'
-import { findMemberStore } from '../../reports/store-metadata.js'
+import type { RangeStreamTask, CleanupPermission, PendingStream } from '../../cluster/ring-event.ts'
+import { getNodeName } from '../../cluster/record/record.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import type { Range } from '../../ring/range.ts'
+import { formatToken } from '../../ring/token.ts'
+import type { ApiSources } from './sources.ts'
+import { findMemberStore } from '../../reports/store-metadata.ts'
 
 /** What is needed to describe the nodes that a task names. */
 export type PeerSources = Pick<ApiSources, 'view' | 'record'>

@@ -1,12 +1,12 @@
 /** Warns of a named successor that will not simply take the old node's place. */
-import { formatPercent } from '../../base/format-percent.js'
-import { formatList } from '../../base/format-list.js'
-import { joinMessages, msg, setting, type MessageText } from '../../base/message.js'
-import { hasSuccessor, type RingChange } from '../../cluster/change-request.js'
-import { createChangePreview } from '../../cluster/changes/preview/dry-run.js'
-import { previewAfterMoves } from '../../cluster/changes/preview/preview.js'
-import { findRingMember, weightToTokenCount, type RingRecord } from '../../cluster/record/record.js'
-import { tokenCountToWeight } from '../../ring/weight.js'
+import { formatPercent } from '../../base/format-percent.ts'
+import { formatList } from '../../base/format-list.ts'
+import { joinMessages, msg, setting, type MessageText } from '../../base/message.ts'
+import { hasSuccessor, type RingChange } from '../../cluster/change-request.ts'
+import { createChangePreview } from '../../cluster/changes/preview/dry-run.ts'
+import { previewAfterMoves } from '../../cluster/changes/preview/preview.ts'
+import { findRingMember, weightToTokenCount, type RingRecord } from '../../cluster/record/record.ts'
+import { tokenCountToWeight } from '../../ring/weight.ts'
 
 /** The API returns this as JSON, so the field names and the code are frozen. */
 export interface SuccessorWarning {

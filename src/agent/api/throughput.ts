@@ -2,7 +2,7 @@
  * Counts and latencies of row requests: the last ten minutes for the dashboard and `murmur kv latency`,
  * and totals since startup for Prometheus. Old time slots are cleared lazily, so no timer is needed.
  */
-import type { Millis } from '../../base/machine.js'
+import type { Millis } from '../../base/machine.ts'
 
 export type RowRequestKind = 'read' | 'write'
 

@@ -1,11 +1,11 @@
 /** Socket, stream and disk counters under their metric names. */
-import type { Counter } from '../system/counter.js'
-import type { ApiSources } from './sources.js'
-import type { DatagramTransport } from '../net/datagrams.js'
-import type { Log } from '../events/log.js'
-import type { StateStore } from '../disk/state-store.js'
-import type { StreamTransport } from '../net/streams.js'
-import type { Throughput } from './throughput.js'
+import type { Counter } from '../system/counter.ts'
+import type { ApiSources } from './sources.ts'
+import type { DatagramTransport } from '../net/datagrams.ts'
+import type { Log } from '../events/log.ts'
+import type { StateStore } from '../disk/state-store.ts'
+import type { StreamTransport } from '../net/streams.ts'
+import type { Throughput } from './throughput.ts'
 
 export function collectTrafficCounters(
   datagrams: DatagramTransport,

@@ -2,14 +2,14 @@
  * Decides whether the feature level may rise beside the application hosts. The planner knows only the
  * members, but an older host could no longer follow the ring, and a level never falls.
  */
-import { manualStep } from '../../base/advice.js'
-import { formatList } from '../../base/format-list.js'
-import { describeReason } from '../../cluster/record/reason-text.js'
-import type { RingRecord } from '../../cluster/record/record.js'
-import type { GossipView } from '../../gossip/view.js'
-import { findBuild } from '../../reports/build-info.js'
-import { listApplicationHosts } from '../../reports/cluster-description.js'
-import type { Refusal } from './change-input.js'
+import { manualStep } from '../../base/advice.ts'
+import { formatList } from '../../base/format-list.ts'
+import { describeReason } from '../../cluster/record/reason-text.ts'
+import type { RingRecord } from '../../cluster/record/record.ts'
+import type { GossipView } from '../../gossip/view.ts'
+import { findBuild } from '../../reports/build-info.ts'
+import { listApplicationHosts } from '../../reports/cluster-description.ts'
+import type { Refusal } from './change-input.ts'
 
 export function findUpgradeRefusal(
   requested: number,

@@ -7,9 +7,9 @@
  * Meanwhile TCP holds back its remainder.
  */
 import type { Readable } from 'node:stream'
-import type { Millis } from '../../base/machine.js'
-import { ByteSemaphore } from '../../base/byte-semaphore.js'
-import { startTimer } from '../system/clock.js'
+import type { Millis } from '../../base/machine.ts'
+import { ByteSemaphore } from '../../base/byte-semaphore.ts'
+import { startTimer } from '../system/clock.ts'
 
 /**
  * Maximum body size, both before and after decompression. The node checks its metadata quota

@@ -4,13 +4,13 @@
  * private text (`private-texts.ts`), causes a lookup.
  */
 import type { Socket } from 'node:net'
-import { msg, setting } from '../../base/message.js'
-import type { Role } from '../../client/route-declaration.js'
-import type { Configuration } from '../configuration/configuration.js'
-import { logMessage, type Log } from '../events/log.js'
-import { findLookupObstacle, findPeerUser } from '../net/peer-user.js'
-import { errorResponse } from './error-response.js'
-import type { HttpResponse } from './http-response.js'
+import { msg, setting } from '../../base/message.ts'
+import type { Role } from '../../client/route-declaration.ts'
+import type { Configuration } from '../configuration/configuration.ts'
+import { logMessage, type Log } from '../events/log.ts'
+import { findLookupObstacle, findPeerUser } from '../net/peer-user.ts'
+import { errorResponse } from './error-response.ts'
+import type { HttpResponse } from './http-response.ts'
 
 const CANNOT_CHECK_USERS = msg`This system does not tell which user calls the API, so every user of this host
   has all roles. To prevent that, set ${setting('tokensFile')}.`

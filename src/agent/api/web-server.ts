@@ -3,7 +3,7 @@ import type { Server } from 'node:http'
 import type { Server as SecureServer } from 'node:https'
 import { Server as PortServer } from 'node:net'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
-import type { Millis } from '../../base/machine.js'
+import type { Millis } from '../../base/machine.ts'
 
 export type WebServer = Server | SecureServer
 

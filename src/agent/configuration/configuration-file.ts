@@ -3,10 +3,10 @@
  * settings keep their literal spelling: rack 1.10 is not rack 1.1, although the parser reads both
  * as the same number.
  */
-import { errorCodes, errorMessage } from '../../base/error-details.js'
-import { tryParseJson } from '../../base/json.js'
-import { agentSettings } from './settings.js'
-import { readFilePrefix, describePastedText, decodeTextFile } from '../../client/text-encoding.js'
+import { errorCodes, errorMessage } from '../../base/error-details.ts'
+import { tryParseJson } from '../../base/json.ts'
+import { agentSettings } from './settings.ts'
+import { readFilePrefix, describePastedText, decodeTextFile } from '../../client/text-encoding.ts'
 
 export type ReadFile = (path: string) => Promise<string | Uint8Array>
 
@@ -51,7 +51,7 @@ export async function readConfigurationFile(
 }
 
 async function parseContent(path: string, text: string): Promise<FileContent> {
-  const { parseYamlDocument, toPlainValue } = await import('./bounded-yaml.js')
+  const { parseYamlDocument, toPlainValue } = await import('./bounded-yaml.ts')
   // Tools such as Ansible validate a file under a temporary name, so the content decides too.
   const isJson = /\.json$/i.test(path) || tryParseJson(text) !== undefined
   // JSON is valid YAML except for some uses of tabs. Such files fall back to `JSON.parse`, which

@@ -1,7 +1,7 @@
 /** Finds settings that contradict each other. An agent starts with them, and warns. */
-import { findSettingConflicts } from '../../gossip/setting-conflicts.js'
-import type { GossipSettings } from '../../gossip/settings.js'
-import { isExplicitlySet, type Origins } from './origins.js'
+import { findSettingConflicts } from '../../gossip/setting-conflicts.ts'
+import type { GossipSettings } from '../../gossip/settings.ts'
+import { isExplicitlySet, type Origins } from './origins.ts'
 
 /** Only the built-in key-value store applies these. */
 const KV_ONLY_SETTINGS = [

@@ -4,10 +4,10 @@
  */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { msg, setting } from '../../base/message.js'
-import { OperatorError } from '../failure.js'
-import type { Configuration } from './configuration.js'
-import { getVariableName } from './environment.js'
+import { msg, setting } from '../../base/message.ts'
+import { OperatorError } from '../failure.ts'
+import type { Configuration } from './configuration.ts'
+import { getVariableName } from './environment.ts'
 
 const CHECKED_SETTINGS = ['name', 'cluster', 'dc', 'rack', 'dataDir'] as const
 

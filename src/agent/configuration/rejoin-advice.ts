@@ -7,16 +7,16 @@ import {
   JOIN_TOKEN_HINT,
   SAFE_STOP_CLAUSE,
   type AdvisedStep,
-} from '../../base/advice.js'
-import type { Address } from '../../base/machine.js'
-import { joinMessages, msg, setting } from '../../base/message.js'
-import { getLastKnownAddress, type AddressLookup } from '../../cluster/record/member-address.js'
-import { findRingMember, type RingRecord } from '../../cluster/record/record.js'
-import { getCommandLineName } from '../../cluster/recovery-advice.js'
-import type { HostId } from '../../gossip/identity.js'
-import type { Configuration } from './configuration.js'
-import { getManagedKeyringPath } from './managed-keyring.js'
-import { createMoveAsideCommand } from './move-aside-command.js'
+} from '../../base/advice.ts'
+import type { Address } from '../../base/machine.ts'
+import { joinMessages, msg, setting } from '../../base/message.ts'
+import { getLastKnownAddress, type AddressLookup } from '../../cluster/record/member-address.ts'
+import { findRingMember, type RingRecord } from '../../cluster/record/record.ts'
+import { getCommandLineName } from '../../cluster/recovery-advice.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import type { Configuration } from './configuration.ts'
+import { getManagedKeyringPath } from './managed-keyring.ts'
+import { createMoveAsideCommand } from './move-aside-command.ts'
 
 /** The settings that determine how an agent finds its cluster. */
 export type JoinSettings = Pick<Configuration, 'dataDir' | 'seeds' | 'join' | 'keyring' | 'new'> &

@@ -1,19 +1,19 @@
 /** Checks at startup whether `--replace` can take effect, given the state in the data directory. */
-import { manualStep, type AdvisedStep } from '../../base/advice.js'
-import { msg, setting, type MessageText } from '../../base/message.js'
-import type { RestoredRing } from '../../cluster/changes/wire/durable-ring.js'
-import { lookUpInStoredTable, type StoredMemberTable } from '../../cluster/record/member-address.js'
-import { findRingMember, type RecordMember, type RingRecord } from '../../cluster/record/record.js'
-import type { HostId } from '../../gossip/identity.js'
-import { OperatorError } from '../failure.js'
-import type { Configuration } from './configuration.js'
+import { manualStep, type AdvisedStep } from '../../base/advice.ts'
+import { msg, setting, type MessageText } from '../../base/message.ts'
+import type { RestoredRing } from '../../cluster/changes/wire/durable-ring.ts'
+import { lookUpInStoredTable, type StoredMemberTable } from '../../cluster/record/member-address.ts'
+import { findRingMember, type RecordMember, type RingRecord } from '../../cluster/record/record.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import { OperatorError } from '../failure.ts'
+import type { Configuration } from './configuration.ts'
 import {
   adviseFreshStart,
   adviseRejoin,
   adviseStopAndFreshStart,
   getPreviousMembership,
   type JoinSettings,
-} from './rejoin-advice.js'
+} from './rejoin-advice.ts'
 
 type ReplaceSettings = JoinSettings & Pick<Configuration, 'replace'>
 

@@ -4,25 +4,25 @@
  */
 import { hostname } from 'node:os'
 import * as v from 'valibot'
-import { command, joinMessages, msg, setting, type MessageText } from '../../base/message.js'
-import type { RestoredRing } from '../../cluster/changes/wire/durable-ring.js'
+import { command, joinMessages, msg, setting, type MessageText } from '../../base/message.ts'
+import type { RestoredRing } from '../../cluster/changes/wire/durable-ring.ts'
 import {
   getLastKnownAddress,
   lookUpInStoredTable,
   type StoredMemberTable,
-} from '../../cluster/record/member-address.js'
+} from '../../cluster/record/member-address.ts'
 import {
   findRingMember,
   isTieBreaker,
   matchesTokenSetting,
   type RecordMember,
   weightToTokenCount,
-} from '../../cluster/record/record.js'
-import { tokenCountToWeight } from '../../ring/weight.js'
-import type { Address } from '../../base/machine.js'
+} from '../../cluster/record/record.ts'
+import { tokenCountToWeight } from '../../ring/weight.ts'
+import type { Address } from '../../base/machine.ts'
 
-import type { HostId } from '../../gossip/identity.js'
-import { OperatorError } from '../failure.js'
+import type { HostId } from '../../gossip/identity.ts'
+import { OperatorError } from '../failure.ts'
 
 export const NodePlacementSchema = v.object({
   dc: v.string(),

@@ -9,7 +9,7 @@ import {
   isBlank,
   matchQuotedOption,
   startsWithSeparator,
-} from './service-syntax.js'
+} from './service-syntax.ts'
 
 export function splitServiceList(list: string): string[] | { readonly problem: string } {
   const services: string[] = []

@@ -3,9 +3,9 @@
  * converted to the one-line form, so that both forms are validated and stored alike.
  */
 import * as v from 'valibot'
-import { joinAddress } from '../../base/address.js'
-import { dictionary } from '../../client/common-schemas.js'
-import { formatOption } from './service-syntax.js'
+import { joinAddress } from '../../base/address.ts'
+import { dictionary } from '../../client/common-schemas.ts'
+import { formatOption } from './service-syntax.ts'
 
 const scalar = v.pipe(
   v.union([v.string(), v.number(), v.boolean()], 'expected a single value'),

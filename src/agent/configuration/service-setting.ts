@@ -4,9 +4,9 @@
  */
 import { existsSync } from 'node:fs'
 import * as v from 'valibot'
-import { joinAddress } from '../../base/address.js'
-import { requestSchemas, type ServiceDefinition } from '../../client/request-schemas.js'
-import { scanOptions } from './service-syntax.js'
+import { joinAddress } from '../../base/address.ts'
+import { requestSchemas, type ServiceDefinition } from '../../client/request-schemas.ts'
+import { scanOptions } from './service-syntax.ts'
 
 /**
  * A service and its health check. Only the agent's settings may specify a `command`, never an API

@@ -1,11 +1,11 @@
 /** Finds a join token in a file that all users of the host can read. `deploy/package.sh` does too. */
 import { realpathSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import { msg, remoteCommand } from '../../base/message.js'
-import { shellQuote } from '../../base/shell-quote.js'
-import type { Configuration } from './configuration.js'
-import { OperatorError } from '../failure.js'
-import { isJoinToken } from '../keys/join-token.js'
+import { msg, remoteCommand } from '../../base/message.ts'
+import { shellQuote } from '../../base/shell-quote.ts'
+import type { Configuration } from './configuration.ts'
+import { OperatorError } from '../failure.ts'
+import { isJoinToken } from '../keys/join-token.ts'
 
 const OTHERS_READ_BIT = 0o004
 const OTHERS_SEARCH_BIT = 0o001

@@ -2,9 +2,9 @@
  * Validators for the names and addresses that identify a node. Each returns a description of the
  * problem, or undefined if the value is valid.
  */
-import { splitAddress } from '../../base/address.js'
-import { utf8Length } from '../../base/utf8.js'
-import { MAX_NAME_BYTES } from '../../gossip/identity.js'
+import { splitAddress } from '../../base/address.ts'
+import { utf8Length } from '../../base/utf8.ts'
+import { MAX_NAME_BYTES } from '../../gossip/identity.ts'
 
 export function validateName(value: string): string | undefined {
   const size = utf8Length(value)

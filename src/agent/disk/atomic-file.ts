@@ -1,9 +1,9 @@
 /** Helpers for small files that are replaced atomically, so that they are never half written. */
 import { open, readFile, rename } from 'node:fs/promises'
 import * as v from 'valibot'
-import { errorCodes } from '../../base/error-details.js'
-import { tryParseJson } from '../../base/json.js'
-import { PRIVATE_FILE_MODE } from './private-files.js'
+import { errorCodes } from '../../base/error-details.ts'
+import { tryParseJson } from '../../base/json.ts'
+import { PRIVATE_FILE_MODE } from './private-files.ts'
 
 // ANCHOR: replace
 /**

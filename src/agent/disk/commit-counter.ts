@@ -12,9 +12,9 @@ import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { crc32 } from 'node:zlib'
-import { readFileIfExists } from './atomic-file.js'
-import { listLogs } from './level-logs.js'
-import { PRIVATE_FILE_MODE } from './private-files.js'
+import { readFileIfExists } from './atomic-file.ts'
+import { listLogs } from './level-logs.ts'
+import { PRIVATE_FILE_MODE } from './private-files.ts'
 
 /** In the directory of the database, so that it is copied and deleted together with it. */
 export const COMMIT_COUNTER_FILE = 'SEQUENCE'

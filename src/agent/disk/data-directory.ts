@@ -7,48 +7,48 @@ import { existsSync } from 'node:fs'
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { userInfo } from 'node:os'
 import { join, resolve } from 'node:path'
-import { command, msg, setting, type MessageText } from '../../base/message.js'
-import { formatStep } from '../../base/advice.js'
-import { StorageError, type StorageErrorCode } from '../../base/storage.js'
+import { command, msg, setting, type MessageText } from '../../base/message.ts'
+import { formatStep } from '../../base/advice.ts'
+import { StorageError, type StorageErrorCode } from '../../base/storage.ts'
 import {
   NO_RING_OR_LOCKS,
   restoreRingAndLocks,
   type RestoredRingAndLocks,
-} from '../../node/restored-state.js'
-import { describeFinding } from '../../reports/finding.js'
-import { MAX_FEATURE_LEVEL } from '../../cluster/record/features.js'
+} from '../../node/restored-state.ts'
+import { describeFinding } from '../../reports/finding.ts'
+import { MAX_FEATURE_LEVEL } from '../../cluster/record/features.ts'
 import {
   GOSSIP_STORAGE_KEYS,
   encodeStoredNumber,
   restoreGossipState,
   type RestoredGossipState,
-} from '../../gossip/table/persisted-state.js'
-import { errorCodes, errorMessage } from '../../base/error-details.js'
-import { getManagedKeyringPath } from '../configuration/managed-keyring.js'
-import { adviseFreshStart } from '../configuration/rejoin-advice.js'
-import type { Configuration } from '../configuration/configuration.js'
-import { getNodeName } from '../configuration/ring-placement.js'
-import { OperatorError } from '../failure.js'
-import { API_FILE } from './api-file.js'
-import { describeDiskError, diagnoseDiskFault, DISK_FAULTS } from './disk-fault.js'
-import { CorruptLogError } from './level-errors.js'
+} from '../../gossip/table/persisted-state.ts'
+import { errorCodes, errorMessage } from '../../base/error-details.ts'
+import { getManagedKeyringPath } from '../configuration/managed-keyring.ts'
+import { adviseFreshStart } from '../configuration/rejoin-advice.ts'
+import type { Configuration } from '../configuration/configuration.ts'
+import { getNodeName } from '../configuration/ring-placement.ts'
+import { OperatorError } from '../failure.ts'
+import { API_FILE } from './api-file.ts'
+import { describeDiskError, diagnoseDiskFault, DISK_FAULTS } from './disk-fault.ts'
+import { CorruptLogError } from './level-errors.ts'
 import {
   hasStateLossMarker,
   stopVotingAfterLoss,
   writeStateLossMarker,
   STATE_LOG_ZEROED,
   STATE_LOST,
-} from './lost-state.js'
+} from './lost-state.ts'
 import {
   restrictDataDirPermissions,
   PRIVATE_DIRECTORY_MODE,
   PRIVATE_FILE_MODE,
-} from './private-files.js'
-import { StateDatabase, type OpenedState } from './state-database.js'
-import { readStaleDiskMarker } from './rows-directory.js'
-import { repairLog } from './state-repair.js'
-import type { Database } from './state-store.js'
-import { readNodeManifest, NODE_MANIFEST_FORMAT, type NodeManifest } from './node-manifest.js'
+} from './private-files.ts'
+import { StateDatabase, type OpenedState } from './state-database.ts'
+import { readStaleDiskMarker } from './rows-directory.ts'
+import { repairLog } from './state-repair.ts'
+import type { Database } from './state-store.ts'
+import { readNodeManifest, NODE_MANIFEST_FORMAT, type NodeManifest } from './node-manifest.ts'
 
 export interface OpenedDataDirectory {
   readonly database: Database

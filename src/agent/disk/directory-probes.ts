@@ -1,12 +1,12 @@
 /** Looks at a data directory that may be another agent's, or another user's. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { errorCodes } from '../../base/error-details.js'
-import { openDataDirectory } from './data-directory.js'
-import { loadLevel } from './level-binding.js'
-import { lockDatabase } from './level-lock.js'
-import { hasStoredRing, readNodeManifest } from './node-manifest.js'
-import { checkStateOwner } from './state-owner.js'
+import { errorCodes } from '../../base/error-details.ts'
+import { openDataDirectory } from './data-directory.ts'
+import { loadLevel } from './level-binding.ts'
+import { lockDatabase } from './level-lock.ts'
+import { hasStoredRing, readNodeManifest } from './node-manifest.ts'
+import { checkStateOwner } from './state-owner.ts'
 
 /** @throws {OperatorError} data.owner */
 export async function isLocked(dataDir: string): Promise<boolean> {

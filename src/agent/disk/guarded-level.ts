@@ -12,12 +12,12 @@
  * see all that will be flushed, and never have to wait.
  */
 import { readdir } from 'node:fs/promises'
-import { successorKey, type Change } from '../../base/storage.js'
-import { machineClock } from '../system/clock.js'
-import { writeBatch, type LevelDatabase } from './level-binding.js'
-import { listLogs } from './level-logs.js'
-import { readRange, type RangePart, type RangeRequest } from './level-range.js'
-import { WriteHolds } from './write-holds.js'
+import { successorKey, type Change } from '../../base/storage.ts'
+import { machineClock } from '../system/clock.ts'
+import { writeBatch, type LevelDatabase } from './level-binding.ts'
+import { listLogs } from './level-logs.ts'
+import { readRange, type RangePart, type RangeRequest } from './level-range.ts'
+import { WriteHolds } from './write-holds.ts'
 
 /**
  * LevelDB reduces a larger write buffer to this. From 2 GiB on, the size overflows instead, and the

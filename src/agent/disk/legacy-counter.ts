@@ -5,7 +5,7 @@
  */
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { readFileIfExists } from './atomic-file.js'
+import { readFileIfExists } from './atomic-file.ts'
 
 export const LEGACY_COUNTER_FILE = 'COMMITTED'
 

@@ -3,15 +3,15 @@
  * their quotes included. If the data directory or the ring stores such a name, the node keeps it,
  * because other nodes know no other. A warning shows the operator how to write it.
  */
-import type { MessageText } from '../../base/message.js'
-import { findRingMember } from '../../cluster/record/record.js'
-import type { Configuration } from '../configuration/configuration.js'
+import type { MessageText } from '../../base/message.ts'
+import { findRingMember } from '../../cluster/record/record.ts'
+import type { Configuration } from '../configuration/configuration.ts'
 import {
   openDataDirectory,
   openEphemeralState,
   type OpenedDataDirectory,
-} from './data-directory.js'
-import { OperatorError } from '../failure.js'
+} from './data-directory.ts'
+import { OperatorError } from '../failure.ts'
 
 /** The names as older versions would have parsed them, by setting. */
 export type LegacyNameValues = Readonly<Record<string, string>>

@@ -1,8 +1,8 @@
 /** Loads classic-level, the binding of LevelDB, and writes batches with it. */
 import type { ClassicLevel } from 'classic-level'
-import { errorMessage } from '../../base/error-details.js'
-import type { Change } from '../../base/storage.js'
-import { OperatorError } from '../failure.js'
+import { errorMessage } from '../../base/error-details.ts'
+import type { Change } from '../../base/storage.ts'
+import { OperatorError } from '../failure.ts'
 
 export type LevelClass = typeof ClassicLevel
 export type LevelDatabase = ClassicLevel<Uint8Array, Uint8Array>

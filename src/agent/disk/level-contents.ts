@@ -2,8 +2,8 @@
  * Decodes the records of LevelDB's write-ahead logs and manifests. LevelDB gives every change the
  * next sequence number. The formats are defined in its write_batch.cc and version_edit.cc.
  */
-import { Reader } from '../../base/bytes.js'
-import type { Change } from '../../base/storage.js'
+import { Reader } from '../../base/bytes.ts'
+import type { Change } from '../../base/storage.ts'
 
 /** A batch stays encoded, because the objects for a whole log of small rows would fill the heap. */
 export interface LoggedBatch {

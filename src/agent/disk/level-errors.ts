@@ -1,7 +1,7 @@
 /** Translates the failures of a LevelDB database into coded errors with a remedy. */
-import { errorCodes, errorMessage } from '../../base/error-details.js'
-import { StorageError } from '../../base/storage.js'
-import { diagnoseDiskFault, DISK_FAULTS, type DiskFault } from './disk-fault.js'
+import { errorCodes, errorMessage } from '../../base/error-details.ts'
+import { StorageError } from '../../base/storage.ts'
+import { diagnoseDiskFault, DISK_FAULTS, type DiskFault } from './disk-fault.ts'
 
 export function toStorageError(directory: string, error: unknown): StorageError {
   if (error instanceof StorageError) return error

@@ -15,18 +15,18 @@
  * therefore passes through `GuardedLevel`.
  */
 import { mkdir, open } from 'node:fs/promises'
-import { StorageError, type Change } from '../../base/storage.js'
-import { CommitCounter } from './commit-counter.js'
-import { isOpenFileLimitError } from './disk-fault.js'
-import { DiskReserve } from './free-space.js'
-import { GuardedLevel, type LevelReader } from './guarded-level.js'
-import { loadLevel, type LevelTuning } from './level-binding.js'
-import { createDiskTimeoutError, createFaultError, toStorageError } from './level-errors.js'
-import { lockDatabase, type DatabaseLock } from './level-lock.js'
-import { openVerified, type ZeroTolerance } from './level-recovery.js'
-import { PRIVATE_DIRECTORY_MODE } from './private-files.js'
-import { DISK_STALL_TIMEOUT_MS } from './state-store.js'
-import { WriteHolds } from './write-holds.js'
+import { StorageError, type Change } from '../../base/storage.ts'
+import { CommitCounter } from './commit-counter.ts'
+import { isOpenFileLimitError } from './disk-fault.ts'
+import { DiskReserve } from './free-space.ts'
+import { GuardedLevel, type LevelReader } from './guarded-level.ts'
+import { loadLevel, type LevelTuning } from './level-binding.ts'
+import { createDiskTimeoutError, createFaultError, toStorageError } from './level-errors.ts'
+import { lockDatabase, type DatabaseLock } from './level-lock.ts'
+import { openVerified, type ZeroTolerance } from './level-recovery.ts'
+import { PRIVATE_DIRECTORY_MODE } from './private-files.ts'
+import { DISK_STALL_TIMEOUT_MS } from './state-store.ts'
+import { WriteHolds } from './write-holds.ts'
 
 /** Limits for memory and disk, and callbacks for failures. The field names are public. */
 export interface LevelOptions extends ZeroTolerance {

@@ -9,10 +9,10 @@
  */
 import { mkdir, realpath, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { errorCodes } from '../../base/error-details.js'
-import type { LevelClass } from './level-binding.js'
-import { toStorageError } from './level-errors.js'
-import { PRIVATE_DIRECTORY_MODE } from './private-files.js'
+import { errorCodes } from '../../base/error-details.ts'
+import type { LevelClass } from './level-binding.ts'
+import { toStorageError } from './level-errors.ts'
+import { PRIVATE_DIRECTORY_MODE } from './private-files.ts'
 
 export const OWNER_DIRECTORY = 'owner'
 

@@ -4,10 +4,10 @@
  */
 import { link, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { replaceFile, syncDirectory } from './atomic-file.js'
-import { decodeBatch, type LoggedBatch } from './level-contents.js'
-import { CorruptLogError } from './level-errors.js'
-import { readLog, type LogContents } from './log-check.js'
+import { replaceFile, syncDirectory } from './atomic-file.ts'
+import { decodeBatch, type LoggedBatch } from './level-contents.ts'
+import { CorruptLogError } from './level-errors.ts'
+import { readLog, type LogContents } from './log-check.ts'
 
 /** `000012.log`, or `000012.log.kept-345`, which LevelDB and older versions ignore. */
 const LOG_NAME = /^(\d+)\.log(?:\.kept-(\d+))?$/

@@ -9,9 +9,9 @@ import {
   EMPTY_MANIFEST,
   type LevelManifest,
   type LevelTable,
-} from './level-contents.js'
-import { createCorruptStoreError } from './level-errors.js'
-import { readLogInParts } from './log-check.js'
+} from './level-contents.ts'
+import { createCorruptStoreError } from './level-errors.ts'
+import { readLogInParts } from './log-check.ts'
 
 /** @throws {StorageError} damaged, or the error of a failed read */
 export async function readManifestName(directory: string): Promise<string> {

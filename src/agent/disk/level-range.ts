@@ -4,8 +4,8 @@
  * An iterator passes over any block or table that it cannot read. classic-level reports that only
  * when the iterator reaches the end of its range, or finds an entry beyond its limit.
  */
-import { countEntryBytes, type Entry, type Span } from '../../base/storage.js'
-import type { LevelDatabase } from './level-binding.js'
+import { countEntryBytes, type Entry, type Span } from '../../base/storage.ts'
+import type { LevelDatabase } from './level-binding.ts'
 
 /** A read returns fewer entries than requested if they would be much larger than this. */
 export const MAX_RANGE_READ_BYTES = 2 * 1024 * 1024

@@ -9,18 +9,18 @@
  * 5. Delete the kept logs. After a failure or a crash, the next open continues with them.
  */
 import { readdir } from 'node:fs/promises'
-import { compareBytes } from '../../base/byte-order.js'
-import type { Change } from '../../base/storage.js'
-import type { CommitCount, CommitCounter } from './commit-counter.js'
-import { LEGACY_COUNTER_FILE } from './legacy-counter.js'
-import { writeBatch } from './level-binding.js'
-import type { LevelClass, LevelDatabase, LevelTuning } from './level-binding.js'
-import { EMPTY_MANIFEST } from './level-contents.js'
-import type { LevelManifest, LoggedBatch } from './level-contents.js'
-import { CorruptLogError, createCorruptStoreError } from './level-errors.js'
-import { deleteLogs, getLogName, keepLog, listLogs, loadLog, type LoadedLog } from './level-logs.js'
-import { readManifest } from './level-manifest.js'
-import { findZeroedRecord } from './log-check.js'
+import { compareBytes } from '../../base/byte-order.ts'
+import type { Change } from '../../base/storage.ts'
+import type { CommitCount, CommitCounter } from './commit-counter.ts'
+import { LEGACY_COUNTER_FILE } from './legacy-counter.ts'
+import { writeBatch } from './level-binding.ts'
+import type { LevelClass, LevelDatabase, LevelTuning } from './level-binding.ts'
+import { EMPTY_MANIFEST } from './level-contents.ts'
+import type { LevelManifest, LoggedBatch } from './level-contents.ts'
+import { CorruptLogError, createCorruptStoreError } from './level-errors.ts'
+import { deleteLogs, getLogName, keepLog, listLogs, loadLog, type LoadedLog } from './level-logs.ts'
+import { readManifest } from './level-manifest.ts'
+import { findZeroedRecord } from './log-check.ts'
 
 const KEYS_PER_READ = 1024
 

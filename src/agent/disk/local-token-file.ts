@@ -5,7 +5,7 @@
  */
 import { basename, resolve } from 'node:path'
 import * as v from 'valibot'
-import { readJsonFile, replaceFile } from './atomic-file.js'
+import { readJsonFile, replaceFile } from './atomic-file.ts'
 
 const LOCAL_TOKEN_FILE = 'local-token.json'
 

@@ -2,19 +2,19 @@
  * Disk access for cluster recovery while the agent is stopped. Reads the node's ring record and
  * replaces it, clearing the state that belonged to the old ring, or undoes the node's own removal.
  */
-import { encodeRecoveryFence, ringKeys } from '../../cluster/changes/wire/durable-ring.js'
+import { encodeRecoveryFence, ringKeys } from '../../cluster/changes/wire/durable-ring.ts'
 import {
   lookUpInStoredTable,
   lookUpInView,
   type AddressLookup,
-} from '../../cluster/record/member-address.js'
-import type { EncodedRecord } from '../../cluster/record/record-codec.js'
-import { getClusterId } from '../../cluster/record/record.js'
-import type { HostId } from '../../gossip/identity.js'
-import { openDataDirectory } from './data-directory.js'
-import { describeDiskError, describeDiskRemedy } from './disk-fault.js'
-import { OperatorError } from '../failure.js'
-import { readNodeManifest } from './node-manifest.js'
+} from '../../cluster/record/member-address.ts'
+import type { EncodedRecord } from '../../cluster/record/record-codec.ts'
+import { getClusterId } from '../../cluster/record/record.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import { openDataDirectory } from './data-directory.ts'
+import { describeDiskError, describeDiskRemedy } from './disk-fault.ts'
+import { OperatorError } from '../failure.ts'
+import { readNodeManifest } from './node-manifest.ts'
 
 export interface StoppedNode {
   readonly hostId: HostId

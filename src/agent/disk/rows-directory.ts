@@ -2,14 +2,14 @@
  * Locates the rows in a data directory and checks that they are still there. A node that has lost
  * its rows, or was started without `--kv`, must not serve their ranges.
  */
-import { createAdvice, type AdvisedStep } from '../../base/advice.js'
-import { errorCodes, errorMessage } from '../../base/error-details.js'
-import { msg, setting } from '../../base/message.js'
+import { createAdvice, type AdvisedStep } from '../../base/advice.ts'
+import { errorCodes, errorMessage } from '../../base/error-details.ts'
+import { msg, setting } from '../../base/message.ts'
 import { existsSync, readdirSync } from 'node:fs'
 import { lstat, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { OperatorError } from '../failure.js'
-import { replaceFile } from './atomic-file.js'
+import { OperatorError } from '../failure.ts'
+import { replaceFile } from './atomic-file.ts'
 
 export function getRowsDirectory(directory: string): string {
   return join(directory, 'rows')

@@ -5,8 +5,8 @@ import {
   spanAfter,
   type Entry,
   type Span,
-} from '../../base/storage.js'
-import type { LevelReader } from './guarded-level.js'
+} from '../../base/storage.ts'
+import type { LevelReader } from './guarded-level.ts'
 
 /**
  * Nearly a full scan batch, because streaming pays for each batch with a message, a write and a

@@ -3,15 +3,15 @@
  * that the next start detects a changed or missing entry.
  */
 import { crc32 } from 'node:zlib'
-import { hasLostNumberedBatches, LEGACY_COUNTER_FILE } from './legacy-counter.js'
-import type { LevelReader } from './guarded-level.js'
-import type { LevelTuning } from './level-binding.js'
-import { createCorruptStoreError } from './level-errors.js'
-import { LevelFile, type LevelOptions } from './level-file.js'
-import { readSpan } from './span-reader.js'
-import type { Database, StateEntry } from './state-store.js'
-import { Reader, Writer } from '../../base/bytes.js'
-import { ALL_KEYS, StorageError } from '../../base/storage.js'
+import { hasLostNumberedBatches, LEGACY_COUNTER_FILE } from './legacy-counter.ts'
+import type { LevelReader } from './guarded-level.ts'
+import type { LevelTuning } from './level-binding.ts'
+import { createCorruptStoreError } from './level-errors.ts'
+import { LevelFile, type LevelOptions } from './level-file.ts'
+import { readSpan } from './span-reader.ts'
+import type { Database, StateEntry } from './state-store.ts'
+import { Reader, Writer } from '../../base/bytes.ts'
+import { ALL_KEYS, StorageError } from '../../base/storage.ts'
 
 /** Small buffers suffice, because the whole state is a few kilobytes. */
 const TUNING: LevelTuning = {

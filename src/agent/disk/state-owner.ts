@@ -1,8 +1,8 @@
 /** Keeps root out of another user's node. */
 import { rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { createAdvice } from '../../base/advice.js'
-import { OperatorError } from '../failure.js'
+import { createAdvice } from '../../base/advice.ts'
+import { OperatorError } from '../failure.ts'
 
 /**
  * Root would start with its own key, and leave files that the owner of the node cannot write.

@@ -1,10 +1,10 @@
 /** Checks that the settings for storing rows agree with each other and with the data directory. */
-import { msg, setting } from '../../base/message.js'
-import type { Configuration } from '../configuration/configuration.js'
-import { adviseFreshStart, type PreviousMembership } from '../configuration/rejoin-advice.js'
-import { OperatorError } from '../failure.js'
-import { hasLeftMarker, type NodeManifest } from './node-manifest.js'
-import { checkRowsDirectory } from './rows-directory.js'
+import { msg, setting } from '../../base/message.ts'
+import type { Configuration } from '../configuration/configuration.ts'
+import { adviseFreshStart, type PreviousMembership } from '../configuration/rejoin-advice.ts'
+import { OperatorError } from '../failure.ts'
+import { hasLeftMarker, type NodeManifest } from './node-manifest.ts'
+import { checkRowsDirectory } from './rows-directory.ts'
 
 /**
  * These checks also apply to an agent that stores no rows, because it may have stored some before.

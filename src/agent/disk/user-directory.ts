@@ -3,9 +3,9 @@ import { existsSync, statSync } from 'node:fs'
 import { access, constants, lstat, mkdir, stat, utimes } from 'node:fs/promises'
 import { homedir, tmpdir } from 'node:os'
 import { basename, dirname, isAbsolute, join } from 'node:path'
-import type { Millis } from '../../base/machine.js'
-import type { Scope } from '../system/scope.js'
-import { PRIVATE_DIRECTORY_MODE, USER_DIRECTORY } from './private-files.js'
+import type { Millis } from '../../base/machine.ts'
+import type { Scope } from '../system/scope.ts'
+import { PRIVATE_DIRECTORY_MODE, USER_DIRECTORY } from './private-files.ts'
 
 const KEEP_INTERVAL_MS: Millis = 60_000
 

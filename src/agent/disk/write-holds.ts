@@ -2,7 +2,7 @@
  * Measures how long snapshots hold up each write to a database. That includes the holds of the writes
  * before it in the queue, and excludes the time that LevelDB itself takes.
  */
-import { monotonic, startTimer } from '../system/clock.js'
+import { monotonic, startTimer } from '../system/clock.ts'
 
 /** A client's write can wait for two batches of the store, and must still meet its default timeout. */
 const MAX_HOLD_MS = 500

@@ -6,11 +6,11 @@
 import { createRequire } from 'node:module'
 import { Writable } from 'node:stream'
 import type Winston from 'winston'
-import { escapeText } from '../../base/escape-text.js'
-import { createFinding, describeFinding } from '../../reports/finding.js'
-import type { LogFileProblem } from '../../reports/findings/node-findings.js'
-import { getModuleUrl } from '../system/module-url.js'
-import { LineSink, createLogOutput } from './line-sink.js'
+import { escapeText } from '../../base/escape-text.ts'
+import { createFinding, describeFinding } from '../../reports/finding.ts'
+import type { LogFileProblem } from '../../reports/findings/node-findings.ts'
+import { getModuleUrl } from '../system/module-url.ts'
+import { LineSink, createLogOutput } from './line-sink.ts'
 import {
   createLog,
   logMessage,
@@ -18,9 +18,9 @@ import {
   type Log,
   type LoggedLine,
   type LogIdentity,
-} from './log.js'
-import { createFileOutput, type LogFile } from './log-file.js'
-import type { LogLevel } from './event-types.js'
+} from './log.ts'
+import { createFileOutput, type LogFile } from './log-file.ts'
+import type { LogLevel } from './event-types.ts'
 
 /** The format, level and destinations of a log. */
 export interface LogOptions {

@@ -1,6 +1,6 @@
 /** Warnings about an application's callbacks, locks and signals, which must be seen without a log. */
-import { warnOnce } from '../../base/warn-once.js'
-import { silentLog, type Log } from './log.js'
+import { warnOnce } from '../../base/warn-once.ts'
+import { silentLog, type Log } from './log.ts'
 
 /**
  * Logs a warning. If the application passed no log, emits a process warning instead, once per cause.

@@ -2,7 +2,7 @@
  * What each event means, for docs/api.md. The type requires every event and each of its fields.
  * Agents do not load this file. Run `npm run regenerate -- references` after a change.
  */
-import type { EventDetails, EventName } from './events.js'
+import type { EventDetails, EventName } from './events.ts'
 
 interface EventDescription<Details> {
   /** "The node" is the one that the event is about, and "the agent" the one that reports it. */

@@ -3,11 +3,11 @@
  * every member, which would bury the other lines and cost a quarter of its startup. So most of the
  * first member table is logged as one line. Listeners still receive every event.
  */
-import type { Millis } from '../../base/machine.js'
-import type { HostId } from '../../gossip/identity.js'
-import type { Scope } from '../system/scope.js'
-import type { EmittedEvent } from './event-types.js'
-import type { Log } from './log.js'
+import type { Millis } from '../../base/machine.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import type { Scope } from '../system/scope.ts'
+import type { EmittedEvent } from './event-types.ts'
+import type { Log } from './log.ts'
 
 /** The most members that are logged one by one. Scripts wait for these lines in small clusters. */
 export const MAX_LISTED_MEMBERS = 100

@@ -1,6 +1,6 @@
 /** Formats an event as a line of text: its name, its subject, then its details. */
-import { PHI_CRASH_PROOF } from '../../gossip/accusation.js'
-import type { EmittedEvent, Detail } from './event-types.js'
+import { PHI_CRASH_PROOF } from '../../gossip/accusation.ts'
+import type { EmittedEvent, Detail } from './event-types.ts'
 
 /**
  * @param localHostId the emitting agent's host ID. Names alone are ambiguous, because a replacement

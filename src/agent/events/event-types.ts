@@ -1,5 +1,5 @@
 /** The types of the events that an agent emits, and their flat JSON form. */
-import type { HostId, Identity } from '../../gossip/identity.js'
+import type { HostId, Identity } from '../../gossip/identity.ts'
 
 /** The severity of an event or message. */
 export type LogLevel = 'error' | 'warn' | 'info' | 'debug'

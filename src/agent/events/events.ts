@@ -3,14 +3,14 @@
  * streams and applications. Event names and detail fields are public and never change.
  * event-descriptions.ts says what each event means.
  */
-import { formatRejection, toApiStep, type AdvisedRejection } from '../../base/advice.js'
-import type { LockEvent } from '../../locks/lock-event.js'
-import type { NodeEvent } from '../../node/node.js'
-import { mergeIntoArcs, type ObsoleteRange } from '../../cluster/ring-event.js'
-import type { Accuser } from '../../gossip/event.js'
-import type { Identity } from '../../gossip/identity.js'
-import { formatRange } from '../../ring/range.js'
-import type { EmittedEvent, Detail, LogLevel, EventPayload } from './event-types.js'
+import { formatRejection, toApiStep, type AdvisedRejection } from '../../base/advice.ts'
+import type { LockEvent } from '../../locks/lock-event.ts'
+import type { NodeEvent } from '../../node/node.ts'
+import { mergeIntoArcs, type ObsoleteRange } from '../../cluster/ring-event.ts'
+import type { Accuser } from '../../gossip/event.ts'
+import type { Identity } from '../../gossip/identity.ts'
+import { formatRange } from '../../ring/range.ts'
+import type { EmittedEvent, Detail, LogLevel, EventPayload } from './event-types.ts'
 
 /**
  * The node events that the agent emits as they are. Of the lock events, it emits only its own

@@ -1,4 +1,4 @@
-import type { Millis } from '../../base/machine.js'
+import type { Millis } from '../../base/machine.ts'
 
 /** The range of a `Date`, on either side of 1970. */
 const MAX_DATE_MS: Millis = 8.64e15

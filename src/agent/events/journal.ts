@@ -3,9 +3,9 @@
  * that returns with the last ID it saw gets the events it missed, and learns if some are no longer
  * retained.
  */
-import { formatIsoTime } from './iso-time.js'
-import type { HostId } from '../../gossip/identity.js'
-import type { EmittedEvent, EventPayload } from './event-types.js'
+import { formatIsoTime } from './iso-time.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import type { EmittedEvent, EventPayload } from './event-types.ts'
 
 /** The number of events retained for replay. Each takes a few hundred bytes. */
 const DEFAULT_CAPACITY = 4096

@@ -2,9 +2,9 @@
  * Keeps a log readable while a condition lasts, such as pauses on a starved host. Its first occurrence
  * is logged, further ones are only counted, and one line reports the count when it has ended.
  */
-import type { Millis } from '../../base/machine.js'
-import type { Scope, Timer } from '../system/scope.js'
-import type { Log } from './log.js'
+import type { Millis } from '../../base/machine.ts'
+import type { Scope, Timer } from '../system/scope.ts'
+import type { Log } from './log.ts'
 
 /** A condition has ended when it has not occurred for this long. */
 const QUIET_PERIOD_MS: Millis = 300_000

@@ -9,9 +9,9 @@
 // oxlint-disable murmur/scoped -- the log outlives the agent and its scopes
 import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs'
 import { setImmediate as yieldToEventLoop, setTimeout as sleep } from 'node:timers/promises'
-import { countItemsThatFit } from '../../base/batch-size.js'
-import type { Millis } from '../../base/machine.js'
-import { monotonic } from '../system/clock.js'
+import { countItemsThatFit } from '../../base/batch-size.ts'
+import type { Millis } from '../../base/machine.ts'
+import { monotonic } from '../system/clock.ts'
 
 /** Enough for a few thousand lines. */
 const MAX_BUFFERED_BYTES = 1024 * 1024

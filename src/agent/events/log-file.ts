@@ -18,12 +18,12 @@ import {
   writeSync,
   type Stats,
 } from 'node:fs'
-import { msg, setting } from '../../base/message.js'
-import { errorCodes, errorMessage } from '../../base/error-details.js'
-import type { LogFileProblem } from '../../reports/findings/node-findings.js'
-import { OperatorError } from '../failure.js'
-import { wallTime } from '../system/clock.js'
-import type { LogOutput } from './line-sink.js'
+import { msg, setting } from '../../base/message.ts'
+import { errorCodes, errorMessage } from '../../base/error-details.ts'
+import type { LogFileProblem } from '../../reports/findings/node-findings.ts'
+import { OperatorError } from '../failure.ts'
+import { wallTime } from '../system/clock.ts'
+import type { LogOutput } from './line-sink.ts'
 
 /** A log file and its rotation policy. The field names are public. */
 export interface LogFile {

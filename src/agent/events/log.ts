@@ -2,16 +2,16 @@
  * The agent's log interface, for events and messages. An application may supply a winston or pino
  * logger, which receives the same fields as the log of `murmur agent` (see `agent-log.ts`).
  */
-import { formatIsoTime } from './iso-time.js'
-import type { HostId } from '../../gossip/identity.js'
-import { toApiStep, type AdvisedStep } from '../../base/advice.js'
-import { renderMessage, type MessageStyle, type MessageText } from '../../base/message.js'
-import { redactDeep } from '../../base/secrets.js'
-import { escapeText } from '../../base/escape-text.js'
-import type { LogFileProblem } from '../../reports/findings/node-findings.js'
-import { formatEvent } from './event-text.js'
-import { callListenerSafely } from './journal.js'
-import { getEventFields, type EmittedEvent, type LogLevel } from './event-types.js'
+import { formatIsoTime } from './iso-time.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import { toApiStep, type AdvisedStep } from '../../base/advice.ts'
+import { renderMessage, type MessageStyle, type MessageText } from '../../base/message.ts'
+import { redactDeep } from '../../base/secrets.ts'
+import { escapeText } from '../../base/escape-text.ts'
+import type { LogFileProblem } from '../../reports/findings/node-findings.ts'
+import { formatEvent } from './event-text.ts'
+import { callListenerSafely } from './journal.ts'
+import { getEventFields, type EmittedEvent, type LogLevel } from './event-types.ts'
 
 /** The destination of an agent's events and messages. */
 export interface Log {

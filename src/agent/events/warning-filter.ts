@@ -6,18 +6,18 @@
  * - A wait that planned work explains is logged again at its own level if it lasts.
  * - The repetitions of a lasting condition are counted, and logged only at the level debug.
  */
-import type { Address, Millis } from '../../base/machine.js'
-import { getRingVoters, majority } from '../../cluster/record/record.js'
-import type { HostId } from '../../gossip/identity.js'
-import type { Node } from '../../node/node.js'
-import { wasStopPlanned } from '../../reports/stability.js'
-import type { AgentClock } from '../system/clock.js'
-import type { Scope } from '../system/scope.js'
-import type { EmittedEvent, LogLevel } from './event-types.js'
-import { isEvent, type EventName } from './events.js'
-import { formatIsoTime } from './iso-time.js'
-import { LastingConditions } from './lasting-conditions.js'
-import type { Log } from './log.js'
+import type { Address, Millis } from '../../base/machine.ts'
+import { getRingVoters, majority } from '../../cluster/record/record.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import type { Node } from '../../node/node.ts'
+import { wasStopPlanned } from '../../reports/stability.ts'
+import type { AgentClock } from '../system/clock.ts'
+import type { Scope } from '../system/scope.ts'
+import type { EmittedEvent, LogLevel } from './event-types.ts'
+import { isEvent, type EventName } from './events.ts'
+import { formatIsoTime } from './iso-time.ts'
+import { LastingConditions } from './lasting-conditions.ts'
+import type { Log } from './log.ts'
 
 /** Longer than a start or a join waits for other agents on a busy host. */
 const MAX_ROUTINE_WAIT_MS: Millis = 60_000

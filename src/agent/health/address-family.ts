@@ -2,11 +2,11 @@
  * Reports members that advertise an IPv6 address to an agent whose sockets are IPv4-only. Such a
  * member can still reach this agent, so it looks alive while every message to it is dropped.
  */
-import { createFinding } from '../../reports/finding.js'
-import type { Address } from '../../base/machine.js'
-import type { NodeEvent } from '../../node/node.js'
-import type { HostId, Identity } from '../../gossip/identity.js'
-import type { FindingReporter } from './local-findings.js'
+import { createFinding } from '../../reports/finding.ts'
+import type { Address } from '../../base/machine.ts'
+import type { NodeEvent } from '../../node/node.ts'
+import type { HostId, Identity } from '../../gossip/identity.ts'
+import type { FindingReporter } from './local-findings.ts'
 
 interface AddressFamilyCheckDeps {
   /** The address that this agent advertises. */

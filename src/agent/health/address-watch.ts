@@ -7,12 +7,12 @@
  * of the same subnet until it is back. Any other address is fixed.
  */
 import { isIP } from 'node:net'
-import { isLoopback } from '../../base/address.js'
-import type { Address, Millis } from '../../base/machine.js'
-import { createFinding } from '../../reports/finding.js'
-import { isProvisionalAddress, isWildcard, splitValidAddress } from '../net/advertised-address.js'
-import { canonicalAddress, getIpVersion } from '../net/endpoints.js'
-import type { FindingReporter } from './local-findings.js'
+import { isLoopback } from '../../base/address.ts'
+import type { Address, Millis } from '../../base/machine.ts'
+import { createFinding } from '../../reports/finding.ts'
+import { isProvisionalAddress, isWildcard, splitValidAddress } from '../net/advertised-address.ts'
+import { canonicalAddress, getIpVersion } from '../net/endpoints.ts'
+import type { FindingReporter } from './local-findings.ts'
 
 export const ADDRESS_CHECK_INTERVAL_MS: Millis = 5000
 /** A problem counts once this many checks in a row find one, so a short outage moves nothing. */

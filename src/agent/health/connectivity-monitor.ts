@@ -2,32 +2,32 @@
  * Diagnoses why agents cannot reach each other: a wrong advertised address, a firewall that passes
  * TCP but not UDP, or a loopback bind address with remote seeds.
  */
-import { BoundedMap } from '../../base/bounded-map.js'
-import { findAddressConflicts } from '../../reports/address-conflicts.js'
+import { BoundedMap } from '../../base/bounded-map.ts'
+import { findAddressConflicts } from '../../reports/address-conflicts.ts'
 import {
   createFinding,
   describeFinding,
   type Finding,
   type FindingCode,
-} from '../../reports/finding.js'
-import { describeUnresponsiveSeed } from '../../reports/findings/ring-findings.js'
-import { adviseOnUnresponsiveSeed } from '../../reports/no-ring.js'
-import { isLoopback, splitAddress } from '../../base/address.js'
-import type { Address, Millis } from '../../base/machine.js'
+} from '../../reports/finding.ts'
+import { describeUnresponsiveSeed } from '../../reports/findings/ring-findings.ts'
+import { adviseOnUnresponsiveSeed } from '../../reports/no-ring.ts'
+import { isLoopback, splitAddress } from '../../base/address.ts'
+import type { Address, Millis } from '../../base/machine.ts'
 import {
   countRecentRefutations,
   checkFlappingMember,
   type MemberObservations,
   type ConnectTestResult,
-} from '../../reports/suspected.js'
-import type { HostId, Identity } from '../../gossip/identity.js'
-import { isLiveMember } from '../../gossip/member-status.js'
-import type { Evidence, GossipView, SeedView } from '../../gossip/view.js'
-import { createSystemRandom } from '../system/entropy.js'
-import type { Log } from '../events/log.js'
-import { probeTcpPort } from '../net/tcp-probe.js'
-import { judgePort } from './blocked-port.js'
-import type { LocalFindings } from './local-findings.js'
+} from '../../reports/suspected.ts'
+import type { HostId, Identity } from '../../gossip/identity.ts'
+import { isLiveMember } from '../../gossip/member-status.ts'
+import type { Evidence, GossipView, SeedView } from '../../gossip/view.ts'
+import { createSystemRandom } from '../system/entropy.ts'
+import type { Log } from '../events/log.ts'
+import { probeTcpPort } from '../net/tcp-probe.ts'
+import { judgePort } from './blocked-port.ts'
+import type { LocalFindings } from './local-findings.ts'
 
 /**
  * Which of two agents has a keyring. 'another cluster' means that the seed has none and belongs to

@@ -1,9 +1,9 @@
 /** Reports a restarted node that serves no rows, because too few peers can confirm its disk. */
-import type { Millis } from '../../base/machine.js'
-import { createFinding } from '../../reports/finding.js'
-import type { ReplicaState } from '../../reports/replica-state.js'
-import type { Scope } from '../system/scope.js'
-import type { FindingReporter } from './local-findings.js'
+import type { Millis } from '../../base/machine.ts'
+import { createFinding } from '../../reports/finding.ts'
+import type { ReplicaState } from '../../reports/replica-state.ts'
+import type { Scope } from '../system/scope.ts'
+import type { FindingReporter } from './local-findings.ts'
 
 /** A node whose peers are reachable needs a few seconds at most. */
 const REPORT_AFTER_MS: Millis = 10_000

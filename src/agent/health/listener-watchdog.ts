@@ -3,12 +3,12 @@
  * The operating system can close a socket, and a Unix socket's file can be deleted, without any
  * event in the process.
  */
-import { createFinding } from '../../reports/finding.js'
-import type { Millis } from '../../base/machine.js'
-import { errorMessage } from '../../base/error-details.js'
-import type { ListeningAddress } from '../net/listening-address.js'
-import type { FindingReporter } from './local-findings.js'
-import type { Scope } from '../system/scope.js'
+import { createFinding } from '../../reports/finding.ts'
+import type { Millis } from '../../base/machine.ts'
+import { errorMessage } from '../../base/error-details.ts'
+import type { ListeningAddress } from '../net/listening-address.ts'
+import type { FindingReporter } from './local-findings.ts'
+import type { Scope } from '../system/scope.ts'
 
 /** Shorter than the time that peers take to mark a silent node down. */
 const CHECK_INTERVAL_MS: Millis = 5000

@@ -3,12 +3,12 @@
  * are gossiped as metadata, so that the doctor on every agent lists them
  * (`src/reports/findings-metadata.ts`).
  */
-import { FINDINGS_METADATA_KEY } from '../../base/metadata-keys.js'
-import type { Finding, FindingCode } from '../../reports/finding.js'
-import { encodeFindings } from '../../reports/findings-metadata.js'
-import type { NodeCommand } from '../../node/node.js'
-import type { Millis } from '../../base/machine.js'
-import type { Scope, Timer } from '../system/scope.js'
+import { FINDINGS_METADATA_KEY } from '../../base/metadata-keys.ts'
+import type { Finding, FindingCode } from '../../reports/finding.ts'
+import { encodeFindings } from '../../reports/findings-metadata.ts'
+import type { NodeCommand } from '../../node/node.ts'
+import type { Millis } from '../../base/machine.ts'
+import type { Scope, Timer } from '../system/scope.ts'
 
 /** Coalesces changes, so that a flapping problem causes at most two gossip updates per second. */
 const PUBLISH_DELAY_MS: Millis = 500

@@ -2,10 +2,10 @@
  * An agent without a ring has no locks, keyspaces or shard groups, which is easy to miss. So the
  * first time that an application needs one of them, the agent logs what it is waiting for.
  */
-import type { Millis } from '../../base/machine.js'
-import { joinMessages, msg, setting, type MessageText } from '../../base/message.js'
-import { describeFinding, type Finding } from '../../reports/finding.js'
-import type { Scope } from '../system/scope.js'
+import type { Millis } from '../../base/machine.ts'
+import { joinMessages, msg, setting, type MessageText } from '../../base/message.ts'
+import { describeFinding, type Finding } from '../../reports/finding.ts'
+import type { Scope } from '../system/scope.ts'
 
 /** Longer than a bootstrap takes once all nodes are running. */
 const ADVICE_DELAY_MS: Millis = 5000

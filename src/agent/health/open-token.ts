@@ -1,8 +1,8 @@
 /** Reports a member's join token that all users can read, until they no longer can. */
-import type { Millis } from '../../base/machine.js'
-import { createFinding, describeFinding } from '../../reports/finding.js'
-import type { Host } from '../feature.js'
-import { findOpenTokenFile, isReadableByAll } from '../configuration/token-file.js'
+import type { Millis } from '../../base/machine.ts'
+import { createFinding, describeFinding } from '../../reports/finding.ts'
+import type { Host } from '../feature.ts'
+import { findOpenTokenFile, isReadableByAll } from '../configuration/token-file.ts'
 
 const CHECK_INTERVAL_MS: Millis = 1000
 

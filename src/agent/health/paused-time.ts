@@ -3,8 +3,8 @@
  * result is a lower bound, because the part of a pause before the timer is due goes unnoticed. The
  * timer fires rarely until it meets a pause, and then often, so that a healthy agent pays almost nothing.
  */
-import type { Millis } from '../../base/machine.js'
-import type { Scope } from '../system/scope.js'
+import type { Millis } from '../../base/machine.ts'
+import type { Scope } from '../system/scope.ts'
 
 export const MEASURED_SPAN_MS: Millis = 60_000
 /**

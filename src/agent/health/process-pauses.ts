@@ -3,16 +3,16 @@
  * long ones, or so many short ones that the node is slow. Peers cannot tell either from a fault of the
  * network, so the node publishes a finding about itself.
  */
-import { createFinding } from '../../reports/finding.js'
-import type { Millis } from '../../base/machine.js'
-import type { FindingReporter } from './local-findings.js'
-import type { Scope, Timer } from '../system/scope.js'
+import { createFinding } from '../../reports/finding.ts'
+import type { Millis } from '../../base/machine.ts'
+import type { FindingReporter } from './local-findings.ts'
+import type { Scope, Timer } from '../system/scope.ts'
 import {
   MEASURED_SPAN_MS,
   measurePausedTime,
   type PausedTime,
   type ProcessPause,
-} from './paused-time.js'
+} from './paused-time.ts'
 
 /** Peers hardly notice a shorter pause on its own. */
 const MIN_LONG_PAUSE_MS: Millis = 1000

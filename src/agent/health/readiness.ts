@@ -2,12 +2,12 @@
  * The definition of readiness, for `/readyz`, `murmur health`, the health file and the metric
  * `murmur_ready`. An external store can cause only a warning, because it may wait for its agent.
  */
-import { isLiveMember } from '../../gossip/member-status.js'
-import { describeUnresponsiveSeed } from '../../reports/findings/ring-findings.js'
-import type { ReplicaState } from '../../reports/replica-state.js'
-import type { GossipView, MemberView } from '../../gossip/view.js'
-import { isReliedOn } from '../../gossip/role.js'
-import type { SeedState } from '../net/seeds.js'
+import { isLiveMember } from '../../gossip/member-status.ts'
+import { describeUnresponsiveSeed } from '../../reports/findings/ring-findings.ts'
+import type { ReplicaState } from '../../reports/replica-state.ts'
+import type { GossipView, MemberView } from '../../gossip/view.ts'
+import { isReliedOn } from '../../gossip/role.ts'
+import type { SeedState } from '../net/seeds.ts'
 
 export interface NotReadyReason {
   readonly code: string

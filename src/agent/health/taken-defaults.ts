@@ -3,13 +3,13 @@
  * the further instances of an application, are meant to take the next free ports and directory. Other
  * hosts expect any other agent at the default.
  */
-import { isLoopback, joinAddress, splitAddress } from '../../base/address.js'
-import type { Address } from '../../base/machine.js'
-import type { TakenDefault } from '../../reports/findings/node-findings.js'
-import type { Configuration } from '../configuration/configuration.js'
-import { isExplicitlySet } from '../configuration/origins.js'
-import { coreAgentSettings } from '../configuration/settings.js'
-import type { BoundSockets } from '../net/sockets.js'
+import { isLoopback, joinAddress, splitAddress } from '../../base/address.ts'
+import type { Address } from '../../base/machine.ts'
+import type { TakenDefault } from '../../reports/findings/node-findings.ts'
+import type { Configuration } from '../configuration/configuration.ts'
+import { isExplicitlySet } from '../configuration/origins.ts'
+import { coreAgentSettings } from '../configuration/settings.ts'
+import type { BoundSockets } from '../net/sockets.ts'
 
 /** @param api the address at which the API listens, or '' if it is off */
 export function listTakenDefaults(

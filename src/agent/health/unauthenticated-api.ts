@@ -2,11 +2,11 @@
  * Guards against an API that other hosts can reach without a token, which lets anyone stop agents
  * and change the ring. An agent needs --api-open for that.
  */
-import { isLoopback, splitAddress } from '../../base/address.js'
-import type { Address } from '../../base/machine.js'
-import { msg, setting } from '../../base/message.js'
-import type { Configuration } from '../configuration/configuration.js'
-import { OperatorError } from '../failure.js'
+import { isLoopback, splitAddress } from '../../base/address.ts'
+import type { Address } from '../../base/machine.ts'
+import { msg, setting } from '../../base/message.ts'
+import type { Configuration } from '../configuration/configuration.ts'
+import { OperatorError } from '../failure.ts'
 
 /**
  * Whether other hosts can use the API without a token.

@@ -1,7 +1,7 @@
 /** Detects when the wall clock is set, or drifts from the monotonic clock. */
-import type { Millis } from '../../base/machine.js'
-import { readBothClocks, type AgentClock } from '../system/clock.js'
-import type { Scope } from '../system/scope.js'
+import type { Millis } from '../../base/machine.ts'
+import { readBothClocks, type AgentClock } from '../system/clock.ts'
+import type { Scope } from '../system/scope.ts'
 
 const CHECK_INTERVAL_MS: Millis = 1000
 /** Smaller changes are ignored, or a clock that NTP slews would be reported at every check. */

@@ -1,13 +1,13 @@
 /** What an application host refuses. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Address } from '../../base/machine.js'
-import { command, msg, setting } from '../../base/message.js'
-import type { Configuration } from '../configuration/configuration.js'
-import { isExplicitlySet } from '../configuration/origins.js'
-import { isLocked } from '../disk/directory-probes.js'
-import { hasLeftMarker, hasStoredRing, readNodeManifest } from '../disk/node-manifest.js'
-import { OperatorError } from '../failure.js'
+import type { Address } from '../../base/machine.ts'
+import { command, msg, setting } from '../../base/message.ts'
+import type { Configuration } from '../configuration/configuration.ts'
+import { isExplicitlySet } from '../configuration/origins.ts'
+import { isLocked } from '../disk/directory-probes.ts'
+import { hasLeftMarker, hasStoredRing, readNodeManifest } from '../disk/node-manifest.ts'
+import { OperatorError } from '../failure.ts'
 
 /** The settings that concern only a node's part in the ring. */
 const RING_SETTINGS = ['new', 'expect', 'replace', 'uniqueName', 'tokens'] as const

@@ -6,8 +6,8 @@
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { connect, createServer, type Server } from 'node:net'
-import { errorCodes } from '../../base/error-details.js'
-import type { Address } from '../../base/machine.js'
+import { errorCodes } from '../../base/error-details.ts'
+import type { Address } from '../../base/machine.ts'
 
 /** An agent of 0.12.0 may run on Node.js 20, which pads the name to this length. Node.js 26 does not. */
 const SOCKET_NAME_BYTES = 108

@@ -1,14 +1,14 @@
 /** Without a home, instances may not see each other's registrations, but the first has the default port. */
-import type { Address } from '../../base/machine.js'
-import { msg, setting, type MessageText } from '../../base/message.js'
-import type { Configuration } from '../configuration/configuration.js'
-import type { TransportEncryption } from '../feature.js'
-import { identifyNodeAt } from '../net/identity-check.js'
-import { PLAINTEXT_CIPHER } from '../net/transport-cipher.js'
-import { hasMark } from './cluster-mark.js'
-import type { LocalPeers } from './local-discovery.js'
-import { identifyApplication, isNamed } from './local-identity.js'
-import { createObstacle, type Obstacle } from './obstacle.js'
+import type { Address } from '../../base/machine.ts'
+import { msg, setting, type MessageText } from '../../base/message.ts'
+import type { Configuration } from '../configuration/configuration.ts'
+import type { TransportEncryption } from '../feature.ts'
+import { identifyNodeAt } from '../net/identity-check.ts'
+import { PLAINTEXT_CIPHER } from '../net/transport-cipher.ts'
+import { hasMark } from './cluster-mark.ts'
+import type { LocalPeers } from './local-discovery.ts'
+import { identifyApplication, isNamed } from './local-identity.ts'
+import { createObstacle, type Obstacle } from './obstacle.ts'
 
 interface ProbeDeps {
   /** This agent's own address. */

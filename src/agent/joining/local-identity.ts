@@ -7,12 +7,12 @@ import { realpathSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, dirname, join, relative, resolve, sep } from 'node:path'
 import * as v from 'valibot'
-import { getClusterId } from '../../cluster/record/record.js'
-import { DEFAULT_CLUSTER_NAME } from '../../gossip/identity.js'
-import type { Configuration } from '../configuration/configuration.js'
-import { isExplicitlySet } from '../configuration/origins.js'
-import { readJsonFile } from '../disk/atomic-file.js'
-import type { OpenedDataDirectory } from '../disk/data-directory.js'
+import { getClusterId } from '../../cluster/record/record.ts'
+import { DEFAULT_CLUSTER_NAME } from '../../gossip/identity.ts'
+import type { Configuration } from '../configuration/configuration.ts'
+import { isExplicitlySet } from '../configuration/origins.ts'
+import { readJsonFile } from '../disk/atomic-file.ts'
+import type { OpenedDataDirectory } from '../disk/data-directory.ts'
 
 /** Part of a file format. */
 const LocalIdentitySchema = v.object({

@@ -2,8 +2,8 @@
  * Derives the facts for the bootstrap verdict from what an agent sees of the others on its machine, and
  * words them. No guess tells a worker from a staging copy, so the way out is the user's choice.
  */
-import type { Address } from '../../base/machine.js'
-import { msg, setting, type MessageText } from '../../base/message.js'
+import type { Address } from '../../base/machine.ts'
+import { msg, setting, type MessageText } from '../../base/message.ts'
 import {
   areInOnePlace,
   areOneApplication,
@@ -14,8 +14,8 @@ import {
   yieldsTo,
   type LocalIdentity,
   type Registration,
-} from './local-identity.js'
-import { createObstacle, type Obstacle } from './obstacle.js'
+} from './local-identity.ts'
+import { createObstacle, type Obstacle } from './obstacle.ts'
 
 const GIVE_UP_RING = 'If you no longer need that ring and its rows, move its data directories away'
 const KEEP_APART = msg`For a separate ring, as in a test, give this agent its own ${setting('cluster', 'NAME')}`

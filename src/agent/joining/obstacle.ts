@@ -1,10 +1,10 @@
 /** A fact that may keep an agent from bootstrapping a ring, and the error if it refuses a start. */
-import { createAdvice, type AdvisedStep } from '../../base/advice.js'
-import { msg, type MessageText } from '../../base/message.js'
-import { judgeBootstrap, type FactKind } from '../../cluster/bootstrap-verdict.js'
-import type { Finding } from '../../reports/finding.js'
-import type { Configuration } from '../configuration/configuration.js'
-import { OperatorError } from '../failure.js'
+import { createAdvice, type AdvisedStep } from '../../base/advice.ts'
+import { msg, type MessageText } from '../../base/message.ts'
+import { judgeBootstrap, type FactKind } from '../../cluster/bootstrap-verdict.ts'
+import type { Finding } from '../../reports/finding.ts'
+import type { Configuration } from '../configuration/configuration.ts'
+import { OperatorError } from '../failure.ts'
 
 export interface Obstacle {
   readonly kind: FactKind

@@ -3,13 +3,13 @@ import { readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 // oxlint-disable-next-line murmur/scoped -- awaited by startup
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Millis } from '../../base/machine.js'
-import { msg, setting, type MessageText } from '../../base/message.js'
-import type { Configuration } from '../configuration/configuration.js'
-import { machineClock } from '../system/clock.js'
-import { claimMark } from './cluster-mark.js'
-import { identifyApplication } from './local-identity.js'
-import { checkNotRefused, createObstacle } from './obstacle.js'
+import type { Millis } from '../../base/machine.ts'
+import { msg, setting, type MessageText } from '../../base/message.ts'
+import type { Configuration } from '../configuration/configuration.ts'
+import { machineClock } from '../system/clock.ts'
+import { claimMark } from './cluster-mark.ts'
+import { identifyApplication } from './local-identity.ts'
+import { checkNotRefused, createObstacle } from './obstacle.ts'
 
 const POLL_MS: Millis = 250
 /** Over twice the time that the manual asks a process manager to give an instance to stop. */

@@ -2,12 +2,12 @@
  * A node whose join request was rejected or withdrawn does not retry by itself. Only that node
  * knows the reason, so it publishes a finding for the doctor on every agent.
  */
-import { createFinding } from '../../reports/finding.js'
-import { command, msg, setting } from '../../base/message.js'
-import type { NodeEvent } from '../../node/node.js'
-import { findBannedNode, findRingMember, type RingRecord } from '../../cluster/record/record.js'
-import type { HostId } from '../../gossip/identity.js'
-import type { FindingReporter } from '../health/local-findings.js'
+import { createFinding } from '../../reports/finding.ts'
+import { command, msg, setting } from '../../base/message.ts'
+import type { NodeEvent } from '../../node/node.ts'
+import { findBannedNode, findRingMember, type RingRecord } from '../../cluster/record/record.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import type { FindingReporter } from '../health/local-findings.ts'
 
 const REJECTED_ADVICE = msg`Correct its settings and restart it. Without ${setting('replace')} it joins as an
   additional node`

@@ -2,12 +2,12 @@
  * A join token encodes a few addresses, the cluster's name and its key in one string. It grants
  * full membership, so messages must never echo any part of it.
  */
-import { isLoopback, splitAddress } from '../../base/address.js'
-import { Reader, Writer } from '../../base/bytes.js'
-import { formatList } from '../../base/format-list.js'
-import { msg, setting } from '../../base/message.js'
-import { sha256 } from '../system/entropy.js'
-import { KEY_BYTES, createKey, type Key } from './keyring.js'
+import { isLoopback, splitAddress } from '../../base/address.ts'
+import { Reader, Writer } from '../../base/bytes.ts'
+import { formatList } from '../../base/format-list.ts'
+import { msg, setting } from '../../base/message.ts'
+import { sha256 } from '../system/entropy.ts'
+import { KEY_BYTES, createKey, type Key } from './keyring.ts'
 
 export interface JoinToken {
   readonly cluster: string

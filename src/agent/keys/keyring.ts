@@ -3,8 +3,8 @@
  * key encrypts, and all keys decrypt. An optional line `encryption MODE` sets the mode. Errors
  * never include a key, because they may be logged.
  */
-import { MAX_KEY_ID } from '../../reports/encryption-metadata.js'
-import { loadCrypto } from '../system/entropy.js'
+import { MAX_KEY_ID } from '../../reports/encryption-metadata.ts'
+import { loadCrypto } from '../system/entropy.ts'
 
 /** In the order in which a running cluster moves through them to enable encryption. */
 export const ENCRYPTION_MODES = ['off', 'accept', 'prefer', 'require'] as const

@@ -1,4 +1,4 @@
-import { isLoopback, splitAddress } from '../../base/address.js'
+import { isLoopback, splitAddress } from '../../base/address.ts'
 
 /** The settings that can lead to another host. An address that is not set is ''. */
 interface ClusterAddresses {

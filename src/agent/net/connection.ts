@@ -10,10 +10,10 @@ import {
   type StreamCloseReason,
   type StreamHoldMode,
   type Millis,
-} from '../../base/machine.js'
-import { errorCodes } from '../../base/error-details.js'
-import { MAX_FRAME_BYTES, FrameReader, encodeFrameHeader } from './frames.js'
-import { CoalescingWriter } from './coalescing-writer.js'
+} from '../../base/machine.ts'
+import { errorCodes } from '../../base/error-details.ts'
+import { MAX_FRAME_BYTES, FrameReader, encodeFrameHeader } from './frames.ts'
+import { CoalescingWriter } from './coalescing-writer.ts'
 
 /** Two frames of the maximum size, such as a proposal followed by the chosen record. */
 const MAX_UNSENT_BYTES = 2 * (MAX_FRAME_BYTES + 4)

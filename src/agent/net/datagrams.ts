@@ -5,11 +5,11 @@
 import type { RemoteInfo, Socket } from 'node:dgram'
 // oxlint-disable-next-line murmur/scoped -- awaited briefly, and does not keep the process alive
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Address, Millis } from '../../base/machine.js'
-import { deferred, within } from '../system/deferred.js'
-import { formatPeerAddress, type EndpointParser, type HostAndPort } from './endpoints.js'
-import { isBoundTo } from './listening-address.js'
-import { PLAINTEXT_CIPHER, type TransportCipher } from './transport-cipher.js'
+import type { Address, Millis } from '../../base/machine.ts'
+import { deferred, within } from '../system/deferred.ts'
+import { formatPeerAddress, type EndpointParser, type HostAndPort } from './endpoints.ts'
+import { isBoundTo } from './listening-address.ts'
+import { PLAINTEXT_CIPHER, type TransportCipher } from './transport-cipher.ts'
 
 export class DatagramTransport {
   received = 0

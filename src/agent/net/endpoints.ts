@@ -4,10 +4,10 @@
  * DNS.
  */
 import { isIP, isIPv4 } from 'node:net'
-import { BoundedMap } from '../../base/bounded-map.js'
-import { joinAddress, readAddress, splitAddress, writeAddress } from '../../base/address.js'
-import { Reader, Writer } from '../../base/bytes.js'
-import type { Address } from '../../base/machine.js'
+import { BoundedMap } from '../../base/bounded-map.ts'
+import { joinAddress, readAddress, splitAddress, writeAddress } from '../../base/address.ts'
+import { Reader, Writer } from '../../base/bytes.ts'
+import type { Address } from '../../base/machine.ts'
 
 export interface HostAndPort {
   readonly host: string

@@ -1,5 +1,5 @@
 /** Splits a byte stream into frames, each with a four-byte length prefix. */
-import { ReassemblyBuffer } from './reassembly-buffer.js'
+import { ReassemblyBuffer } from './reassembly-buffer.ts'
 
 /** Excludes the length prefix. */
 export const MAX_FRAME_BYTES = 1024 * 1024

@@ -1,7 +1,7 @@
 /** Tests whether a port serves HTTP instead of gossip. */
 import { connect } from 'node:net'
-import { splitAddress } from '../../base/address.js'
-import type { Address, Millis } from '../../base/machine.js'
+import { splitAddress } from '../../base/address.ts'
+import type { Address, Millis } from '../../base/machine.ts'
 
 const RESPONSE_TIMEOUT_MS: Millis = 2000
 

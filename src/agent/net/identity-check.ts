@@ -4,19 +4,19 @@
  * one that works. The later one therefore exits before it gossips under that identity.
  */
 import { randomInt } from 'node:crypto'
-import { Writer } from '../../base/bytes.js'
-import type { Address, Millis } from '../../base/machine.js'
-import { MAX_DATAGRAM_BYTES } from '../../gossip/dissemination/message-sender.js'
+import { Writer } from '../../base/bytes.ts'
+import type { Address, Millis } from '../../base/machine.ts'
+import { MAX_DATAGRAM_BYTES } from '../../gossip/dissemination/message-sender.ts'
 import {
   getHostTag,
   MAX_NAME_BYTES,
   NO_INSTANCE,
   type HostId,
   type Identity,
-} from '../../gossip/identity.js'
-import { isPresent } from '../../gossip/precedence.js'
-import { computeClusterFingerprint } from '../../gossip/wire/cluster-identity.js'
-import type { MemberIntroduction } from '../../gossip/wire/member-update.js'
+} from '../../gossip/identity.ts'
+import { isPresent } from '../../gossip/precedence.ts'
+import { computeClusterFingerprint } from '../../gossip/wire/cluster-identity.ts'
+import type { MemberIntroduction } from '../../gossip/wire/member-update.ts'
 import {
   closeSection,
   decodeGossipMessage,
@@ -24,14 +24,14 @@ import {
   SECTION,
   writeFetchRequest,
   writeHeaderAndBody,
-} from '../../gossip/wire/codec.js'
-import type { DatagramTransport } from './datagrams.js'
-import { EndpointParser, getIpVersion } from './endpoints.js'
-import { connectUdp } from './advertised-address.js'
-import { bindUdp } from './sockets.js'
-import type { TransportCipher } from './transport-cipher.js'
-import type { AgentTransport } from './transport.js'
-import { deferred, within } from '../system/deferred.js'
+} from '../../gossip/wire/codec.ts'
+import type { DatagramTransport } from './datagrams.ts'
+import { EndpointParser, getIpVersion } from './endpoints.ts'
+import { connectUdp } from './advertised-address.ts'
+import { bindUdp } from './sockets.ts'
+import type { TransportCipher } from './transport-cipher.ts'
+import type { AgentTransport } from './transport.ts'
+import { deferred, within } from '../system/deferred.ts'
 
 /** Together these delay the start of a node that has moved by 0.9 s. */
 const PING_ATTEMPTS = 3

@@ -5,14 +5,14 @@
  * use. It may also publish an internal one. The transport substitutes that when it sends or
  * connects, so gossip, consensus, RPC and streaming all use it without knowing of it.
  */
-import type { Address } from '../../base/machine.js'
-import { INTERNAL_ADDRESS_METADATA_KEY } from '../../base/metadata-keys.js'
-import type { NodeEvent } from '../../node/node.js'
-import type { HostId, Identity } from '../../gossip/identity.js'
-import { readInternalAddress } from '../../gossip/internal-address.js'
-import { isPresent } from '../../gossip/precedence.js'
-import { NO_MEMBER, SELF, type ReadonlyMemberTable } from '../../gossip/table/members.js'
-import type { EndpointParser } from './endpoints.js'
+import type { Address } from '../../base/machine.ts'
+import { INTERNAL_ADDRESS_METADATA_KEY } from '../../base/metadata-keys.ts'
+import type { NodeEvent } from '../../node/node.ts'
+import type { HostId, Identity } from '../../gossip/identity.ts'
+import { readInternalAddress } from '../../gossip/internal-address.ts'
+import { isPresent } from '../../gossip/precedence.ts'
+import { NO_MEMBER, SELF, type ReadonlyMemberTable } from '../../gossip/table/members.ts'
+import type { EndpointParser } from './endpoints.ts'
 
 export class InternalAddresses {
   private readonly dc: string

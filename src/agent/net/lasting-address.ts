@@ -3,9 +3,9 @@
  * temporary address, which it replaces every day or so, and keeps a stable one beside it.
  */
 import { readFile } from 'node:fs/promises'
-import type { Address } from '../../base/machine.js'
-import { isWildcard, resolveAdvertisedAddress, splitValidAddress } from './advertised-address.js'
-import { canonicalAddress } from './endpoints.js'
+import type { Address } from '../../base/machine.ts'
+import { isWildcard, resolveAdvertisedAddress, splitValidAddress } from './advertised-address.ts'
+import { canonicalAddress } from './endpoints.ts'
 
 /** IFA_F_TEMPORARY, IFA_F_DADFAILED, IFA_F_DEPRECATED and IFA_F_TENTATIVE of linux/if_addr.h. */
 const SHORT_LIVED_FLAGS = 0x01 | 0x08 | 0x20 | 0x40

@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs'
 import type { Socket } from 'node:net'
 // oxlint-disable-next-line murmur/scoped -- all agents of a process share the scans
 import { setTimeout as sleep } from 'node:timers/promises'
-import { monotonic } from '../system/clock.js'
-import { hasSocketOwners, readSocketOwners, type SocketOwner } from './proc-net.js'
+import { monotonic } from '../system/clock.ts'
+import { hasSocketOwners, readSocketOwners, type SocketOwner } from './proc-net.ts'
 
 /** ESTABLISHED, FIN_WAIT1 and FIN_WAIT2: a client may end its side after it has sent its request. */
 const CONNECTED_STATES: readonly number[] = [1, 4, 5]

@@ -1,8 +1,8 @@
 /** Reads Linux's socket tables. */
 import { closeSync, openSync, readSync } from 'node:fs'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
-import { formatIpv6 } from '../../base/address.js'
-import type { Millis } from '../../base/machine.js'
+import { formatIpv6 } from '../../base/address.ts'
+import type { Millis } from '../../base/machine.ts'
 
 /** This process's network namespace, which in a container is the container's. */
 export const PROC_NET_DIR = '/proc/self/net'

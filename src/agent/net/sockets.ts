@@ -3,11 +3,11 @@ import { createSocket, type Socket } from 'node:dgram'
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { createServer, type ListenOptions, type Server } from 'node:net'
-import { joinAddress } from '../../base/address.js'
-import { msg, setting } from '../../base/message.js'
-import { lookupNumeric, getIpVersion } from './endpoints.js'
-import { errorCodes, errorMessage } from '../../base/error-details.js'
-import { OperatorError } from '../failure.js'
+import { joinAddress } from '../../base/address.ts'
+import { msg, setting } from '../../base/message.ts'
+import { lookupNumeric, getIpVersion } from './endpoints.ts'
+import { errorCodes, errorMessage } from '../../base/error-details.ts'
+import { OperatorError } from '../failure.ts'
 
 export interface BoundSockets {
   readonly udp: Socket

@@ -3,9 +3,9 @@
  * lead to a host that has vanished without a reset, as a deleted pod does. Each further message
  * would restart such a connection's idle timer, and Linux retransmits for about 15 minutes.
  */
-import { INTERNAL_ADDRESS_METADATA_KEY } from '../../base/metadata-keys.js'
-import type { NodeEvent } from '../../node/node.js'
-import type { StreamTransport } from './streams.js'
+import { INTERNAL_ADDRESS_METADATA_KEY } from '../../base/metadata-keys.ts'
+import type { NodeEvent } from '../../node/node.ts'
+import type { StreamTransport } from './streams.ts'
 
 export function retireStaleConnections(
   event: NodeEvent,

@@ -4,12 +4,12 @@
  * close is reported. Liveness connections, which detect a peer's exit, are kept in a separate pool.
  */
 import type { Server, Socket } from 'node:net'
-import { getOrCompute } from '../../base/cache.js'
-import { STREAM_IDLE_TIMEOUT_MS } from '../../base/machine.js'
-import type { Address, StreamCloseReason, StreamHoldMode, Millis } from '../../base/machine.js'
-import { Connection } from './connection.js'
-import { formatPeerAddress, type EndpointParser } from './endpoints.js'
-import { PLAINTEXT_CIPHER, STALE_SOCKET_EVENT, type TransportCipher } from './transport-cipher.js'
+import { getOrCompute } from '../../base/cache.ts'
+import { STREAM_IDLE_TIMEOUT_MS } from '../../base/machine.ts'
+import type { Address, StreamCloseReason, StreamHoldMode, Millis } from '../../base/machine.ts'
+import { Connection } from './connection.ts'
+import { formatPeerAddress, type EndpointParser } from './endpoints.ts'
+import { PLAINTEXT_CIPHER, STALE_SOCKET_EVENT, type TransportCipher } from './transport-cipher.ts'
 
 /**
  * Twice what a 1,000-node cluster needs if every node connects to one. At the limit, a connection

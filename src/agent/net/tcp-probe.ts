@@ -1,8 +1,8 @@
 /** Tests whether an address accepts TCP connections, and whether a process serves them. */
 import { connect } from 'node:net'
-import { splitAddress } from '../../base/address.js'
-import type { Address, Millis } from '../../base/machine.js'
-import type { ConnectTestResult } from '../../reports/suspected.js'
+import { splitAddress } from '../../base/address.ts'
+import type { Address, Millis } from '../../base/machine.ts'
+import type { ConnectTestResult } from '../../reports/suspected.ts'
 
 /** Long enough for one SYN retransmission. */
 const CONNECT_TIMEOUT_MS: Millis = 2000

@@ -4,8 +4,8 @@
  * in both cases.
  */
 import { connect, type Socket } from 'node:net'
-import type { Address } from '../../base/machine.js'
-import type { HostAndPort } from './endpoints.js'
+import type { Address } from '../../base/machine.ts'
+import type { HostAndPort } from './endpoints.ts'
 
 export interface TransportCipher {
   /** Encodes a datagram for sending. */

@@ -2,15 +2,15 @@
  * An agent's UDP and TCP sockets. Packets that arrive before a receiver is set are dropped like any
  * lost packet, and their senders retry.
  */
-import { isLoopback, joinAddress, splitAddress } from '../../base/address.js'
-import type { Address, Channel, StreamCloseReason } from '../../base/machine.js'
-import { DatagramTransport } from './datagrams.js'
-import { EndpointParser } from './endpoints.js'
-import { isLocalAddress, isWildcard } from './advertised-address.js'
-import type { TransportCipher } from './transport-cipher.js'
-import { isBoundTo, type ListeningAddress } from './listening-address.js'
-import { bindUdp, listenTcp, type BoundSockets } from './sockets.js'
-import { StreamTransport } from './streams.js'
+import { isLoopback, joinAddress, splitAddress } from '../../base/address.ts'
+import type { Address, Channel, StreamCloseReason } from '../../base/machine.ts'
+import { DatagramTransport } from './datagrams.ts'
+import { EndpointParser } from './endpoints.ts'
+import { isLocalAddress, isWildcard } from './advertised-address.ts'
+import type { TransportCipher } from './transport-cipher.ts'
+import { isBoundTo, type ListeningAddress } from './listening-address.ts'
+import { bindUdp, listenTcp, type BoundSockets } from './sockets.ts'
+import { StreamTransport } from './streams.ts'
 
 export interface Receiver {
   receive(from: Address, bytes: Uint8Array, via: Channel): void

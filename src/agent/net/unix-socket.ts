@@ -4,11 +4,11 @@
 import { once } from 'node:events'
 import { chmod, lstat, rm, stat } from 'node:fs/promises'
 import { connect, type Server } from 'node:net'
-import { msg, setting } from '../../base/message.js'
-import { errorCodes, errorMessage } from '../../base/error-details.js'
-import { OperatorError } from '../failure.js'
-import type { ListeningAddress } from './listening-address.js'
-import { listenAsync } from './sockets.js'
+import { msg, setting } from '../../base/message.ts'
+import { errorCodes, errorMessage } from '../../base/error-details.ts'
+import { OperatorError } from '../failure.ts'
+import type { ListeningAddress } from './listening-address.ts'
+import { listenAsync } from './sockets.ts'
 
 /** Only the agent's user and group may connect. */
 const SOCKET_FILE_MODE = 0o660

@@ -1,11 +1,11 @@
 /** Builds the operator errors for the few conditions under which an agent must stop. */
-import { command, msg } from '../../base/message.js'
-import type { NodeEvent } from '../../node/node.js'
-import type { Identity } from '../../gossip/identity.js'
-import { adviseFreshStart, type PreviousMembership } from '../configuration/rejoin-advice.js'
-import type { Configuration } from '../configuration/configuration.js'
-import type { WriteFailure } from '../disk/disk-fault.js'
-import { OperatorError } from '../failure.js'
+import { command, msg } from '../../base/message.ts'
+import type { NodeEvent } from '../../node/node.ts'
+import type { Identity } from '../../gossip/identity.ts'
+import { adviseFreshStart, type PreviousMembership } from '../configuration/rejoin-advice.ts'
+import type { Configuration } from '../configuration/configuration.ts'
+import type { WriteFailure } from '../disk/disk-fault.ts'
+import { OperatorError } from '../failure.ts'
 
 export function createFatalError(
   event: Extract<NodeEvent, { kind: 'identity.conflict' | 'self.banned' }>,

@@ -1,10 +1,10 @@
 /** Writes the agent's readiness to a file, for health checks that do not use the API. */
 import { unlinkSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
-import { errorMessage } from '../../base/error-details.js'
-import type { ApiSources } from '../api/sources.js'
-import { replaceFile } from '../disk/atomic-file.js'
-import type { Scope } from '../system/scope.js'
+import { errorMessage } from '../../base/error-details.ts'
+import type { ApiSources } from '../api/sources.ts'
+import { replaceFile } from '../disk/atomic-file.ts'
+import type { Scope } from '../system/scope.ts'
 
 /** Well below the 30 s after which readers consider the agent hung. */
 const WRITE_INTERVAL_MS = 2000

@@ -7,12 +7,12 @@
  * gives them different names, directories or addresses.
  */
 import { resolve } from 'node:path'
-import { msg, setting } from '../../base/message.js'
-import { warnOnce } from '../../base/warn-once.js'
-import type { AgentCore } from '../agent-interface.js'
-import type { Configuration } from '../configuration/configuration.js'
-import { renderForOrigins } from '../configuration/origins.js'
-import type { CallingModule } from '../system/calling-module.js'
+import { msg, setting } from '../../base/message.ts'
+import { warnOnce } from '../../base/warn-once.ts'
+import type { AgentCore } from '../agent-interface.ts'
+import type { Configuration } from '../configuration/configuration.ts'
+import { renderForOrigins } from '../configuration/origins.ts'
+import type { CallingModule } from '../system/calling-module.ts'
 
 /** Shared with other versions of this library, so fields may only be added. */
 interface StartedAgent {

@@ -1,10 +1,10 @@
 /** Derives the settings with which an agent restarts itself from those with which it runs. */
-import { joinAddress } from '../../base/address.js'
-import type { Address } from '../../base/machine.js'
-import type { Configuration } from '../configuration/configuration.js'
-import type { AddressMove } from '../health/address-watch.js'
-import { createObstacle } from '../joining/obstacle.js'
-import { splitValidAddress } from '../net/advertised-address.js'
+import { joinAddress } from '../../base/address.ts'
+import type { Address } from '../../base/machine.ts'
+import type { Configuration } from '../configuration/configuration.ts'
+import type { AddressMove } from '../health/address-watch.ts'
+import { createObstacle } from '../joining/obstacle.ts'
+import { splitValidAddress } from '../net/advertised-address.ts'
 
 const MAX_ADDED_SEEDS = 8
 

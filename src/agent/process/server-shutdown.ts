@@ -6,8 +6,8 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer, Server, type AddressInfo, type Socket } from 'node:net'
 // oxlint-disable-next-line murmur/scoped -- awaited by the shutdown of the application's server
 import { setImmediate as yieldToEventLoop, setTimeout as sleep } from 'node:timers/promises'
-import type { Millis } from '../../base/machine.js'
-import { monotonic } from '../system/clock.js'
+import type { Millis } from '../../base/machine.ts'
+import { monotonic } from '../system/clock.ts'
 
 const POLL_INTERVAL_MS: Millis = 100
 /**

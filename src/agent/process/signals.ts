@@ -5,10 +5,10 @@
  */
 import { constants } from 'node:os'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
-import type { Millis } from '../../base/machine.js'
-import type { StopMode } from '../api/sources.js'
-import { within } from '../system/deferred.js'
-import { EXIT_TIMEOUT_MS, SERVER_CLOSE_TIMEOUT_MS } from './stop-timeouts.js'
+import type { Millis } from '../../base/machine.ts'
+import type { StopMode } from '../api/sources.ts'
+import { within } from '../system/deferred.ts'
+import { EXIT_TIMEOUT_MS, SERVER_CLOSE_TIMEOUT_MS } from './stop-timeouts.ts'
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 type Signal = (typeof SIGNALS)[number]

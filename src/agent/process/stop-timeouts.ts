@@ -1,5 +1,5 @@
 /** How a graceful stop divides its time. */
-import type { Millis } from '../../base/machine.js'
+import type { Millis } from '../../base/machine.ts'
 
 /**
  * How long the application's work may continue, from the first step of a graceful stop. Until then,

@@ -5,11 +5,11 @@
  */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import type { Environment } from '../../client/user-token.js'
-import { errorMessage } from '../../base/error-details.js'
-import type { Log } from '../events/log.js'
-import type { AgentCore } from '../agent-interface.js'
-import type { Scope } from '../system/scope.js'
+import type { Environment } from '../../client/user-token.ts'
+import { errorMessage } from '../../base/error-details.ts'
+import type { Log } from '../events/log.ts'
+import type { AgentCore } from '../agent-interface.ts'
+import type { Scope } from '../system/scope.ts'
 
 const execFileAsync = promisify(execFile)
 

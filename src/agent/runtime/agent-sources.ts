@@ -1,12 +1,12 @@
 /** Creates what route handlers, the doctor and the metrics read of an agent. */
 import { resolve } from 'node:path'
-import type { Millis } from '../../base/machine.js'
-import { Throughput } from '../api/throughput.js'
-import { LiveSettings } from '../configuration/live-settings.js'
-import { getManagedKeyringPath } from '../configuration/managed-keyring.js'
-import type { AgentSources, FeatureState, Host } from '../feature.js'
-import type { CoreComponents } from './components.js'
-import type { JoinStatus, JoinStatusDeps } from './join-status.js'
+import type { Millis } from '../../base/machine.ts'
+import { Throughput } from '../api/throughput.ts'
+import { LiveSettings } from '../configuration/live-settings.ts'
+import { getManagedKeyringPath } from '../configuration/managed-keyring.ts'
+import type { AgentSources, FeatureState, Host } from '../feature.ts'
+import type { CoreComponents } from './components.ts'
+import type { JoinStatus, JoinStatusDeps } from './join-status.ts'
 
 /** What an agent learns of its network besides gossip: by lookups, probes and counters. */
 export type Surroundings = Pick<

@@ -1,12 +1,12 @@
 /** Tells a node without a ring what its host observes, so that its verdict follows the facts. */
-import type { Millis } from '../../base/machine.js'
-import { describeFinding } from '../../reports/finding.js'
-import { observeUnmetSeeds } from '../api/silent-seeds.js'
-import type { ApiSources } from '../api/sources.js'
-import { renderForOrigins } from '../configuration/origins.js'
-import type { Host } from '../feature.js'
-import type { Obstacle } from '../joining/obstacle.js'
-import type { AgentComponents } from './components.js'
+import type { Millis } from '../../base/machine.ts'
+import { describeFinding } from '../../reports/finding.ts'
+import { observeUnmetSeeds } from '../api/silent-seeds.ts'
+import type { ApiSources } from '../api/sources.ts'
+import { renderForOrigins } from '../configuration/origins.ts'
+import type { Host } from '../feature.ts'
+import type { Obstacle } from '../joining/obstacle.ts'
+import type { AgentComponents } from './components.ts'
 
 /** Shorter than the time for which a node waits before it bootstraps. */
 const POLL_INTERVAL_MS: Millis = 400

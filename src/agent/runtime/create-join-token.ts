@@ -1,12 +1,12 @@
 /** Creates the join token of a running agent's cluster. */
-import { msg, setting } from '../../base/message.js'
-import { openKeyring } from '../disk/keyring-file.js'
-import { OperatorError } from '../failure.js'
-import { isFixedPeer } from '../health/readiness.js'
-import { encodeJoinToken } from '../keys/join-token.js'
-import { monotonic } from '../system/clock.js'
-import type { AgentComponents } from './components.js'
-import { getConfiguredRole } from '../../node/configured-role.js'
+import { msg, setting } from '../../base/message.ts'
+import { openKeyring } from '../disk/keyring-file.ts'
+import { OperatorError } from '../failure.ts'
+import { isFixedPeer } from '../health/readiness.ts'
+import { encodeJoinToken } from '../keys/join-token.ts'
+import { monotonic } from '../system/clock.ts'
+import type { AgentComponents } from './components.ts'
+import { getConfiguredRole } from '../../node/configured-role.ts'
 
 /** @throws {OperatorError} if the agent has no keyring, or is an application host */
 export async function createJoinToken(components: AgentComponents): Promise<string> {

@@ -2,10 +2,10 @@
  * Warns once when the last seed has left the ring. The members do not need their seeds, so this is
  * no finding, but a new host with the same seeds or join token could not join.
  */
-import type { Millis } from '../../base/machine.js'
-import type { EventName } from '../events/events.js'
-import type { Host } from '../feature.js'
-import { isNumeric } from '../net/seeds.js'
+import type { Millis } from '../../base/machine.ts'
+import type { EventName } from '../events/events.ts'
+import type { Host } from '../feature.ts'
+import { isNumeric } from '../net/seeds.ts'
 
 /** Spares the warning to an agent that leaves just after its seeds, as in one batch. */
 const GRACE_MS: Millis = 15_000

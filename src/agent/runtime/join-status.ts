@@ -2,33 +2,33 @@
  * How far an agent has come in joining its cluster: the promise `joined`, its readiness, and the
  * reasons why it is not in a ring.
  */
-import { RING_METADATA_KEY } from '../../base/metadata-keys.js'
-import { toSentence } from '../../base/sentence.js'
-import type { Node } from '../../node/node.js'
-import { findBannedNode, findRingMember, type BannedNode } from '../../cluster/record/record.js'
-import { describeFinding, type Finding } from '../../reports/finding.js'
+import { RING_METADATA_KEY } from '../../base/metadata-keys.ts'
+import { toSentence } from '../../base/sentence.ts'
+import type { Node } from '../../node/node.ts'
+import { findBannedNode, findRingMember, type BannedNode } from '../../cluster/record/record.ts'
+import { describeFinding, type Finding } from '../../reports/finding.ts'
 import {
   checkForeignSeeds,
   checkMissingRing,
   checkNotJoined,
   explainMissingRing,
-} from '../../reports/no-ring.js'
-import type { ReplicaState } from '../../reports/replica-state.js'
-import { describeBannedNode } from '../../reports/start-flags.js'
-import type { HostId } from '../../gossip/identity.js'
-import type { GossipView } from '../../gossip/view.js'
-import { isReliedOn } from '../../gossip/role.js'
-import type { LocalFindings } from '../health/local-findings.js'
+} from '../../reports/no-ring.ts'
+import type { ReplicaState } from '../../reports/replica-state.ts'
+import { describeBannedNode } from '../../reports/start-flags.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import type { GossipView } from '../../gossip/view.ts'
+import { isReliedOn } from '../../gossip/role.ts'
+import type { LocalFindings } from '../health/local-findings.ts'
 import {
   computeReadiness,
   listSeedProblems,
   type NotReadyReason,
   type Readiness,
-} from '../health/readiness.js'
-import type { SeedState } from '../net/seeds.js'
-import type { AgentClock } from '../system/clock.js'
-import { deferred } from '../system/deferred.js'
-import type { CoreComponents } from './components.js'
+} from '../health/readiness.ts'
+import type { SeedState } from '../net/seeds.ts'
+import type { AgentClock } from '../system/clock.ts'
+import { deferred } from '../system/deferred.ts'
+import type { CoreComponents } from './components.ts'
 
 const STORE_PROBLEM_CODES = ['store.ahead', 'store.silent'] as const
 

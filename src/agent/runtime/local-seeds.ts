@@ -5,11 +5,11 @@
  * The exception is one that restarts with a stored ring from another path: it does not look for new
  * nodes. So a node without a ring keeps watching the ports of its seeds, and adds later peers.
  */
-import type { Address, Millis } from '../../base/machine.js'
-import { isEvent } from '../events/events.js'
-import type { Host } from '../feature.js'
-import type { LocalPeers } from '../joining/local-discovery.js'
-import type { SeedLookup } from '../net/seeds.js'
+import type { Address, Millis } from '../../base/machine.ts'
+import { isEvent } from '../events/events.ts'
+import type { Host } from '../feature.ts'
+import type { LocalPeers } from '../joining/local-discovery.ts'
+import type { SeedLookup } from '../net/seeds.ts'
 
 /** Shorter than the start of the port's next agent. */
 const POLL_INTERVAL_MS: Millis = 100

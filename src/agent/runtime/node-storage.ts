@@ -1,11 +1,11 @@
 /** Passes the results of the node's writes on, and reports a disk that fails or stalls. */
-import type { Ticket } from '../../base/machine.js'
-import { createFinding, type FindingEvidence } from '../../reports/finding.js'
-import { STATE_LOST } from '../disk/lost-state.js'
-import type { LocalFindings } from '../health/local-findings.js'
-import type { Platform } from '../platform.js'
-import { createWriteFailureError } from '../process/fatal.js'
-import type { CoreComponents } from './components.js'
+import type { Ticket } from '../../base/machine.ts'
+import { createFinding, type FindingEvidence } from '../../reports/finding.ts'
+import { STATE_LOST } from '../disk/lost-state.ts'
+import type { LocalFindings } from '../health/local-findings.ts'
+import type { Platform } from '../platform.ts'
+import { createWriteFailureError } from '../process/fatal.ts'
+import type { CoreComponents } from './components.ts'
 
 /** Advice for disk failures while the agent is running. */
 const DISK_ADVICE =

@@ -2,19 +2,19 @@
  * Takes members out of the ring for an application, which may have no API to ask. The changes pass
  * the same checks as an operator's.
  */
-import { describeSteps, type AdvisedStep } from '../../base/advice.js'
-import { msg, type MessageText } from '../../base/message.js'
-import { toSentence } from '../../base/sentence.js'
-import { getRemovedHosts, type RingChange } from '../../cluster/change-request.js'
-import { listMoveParts } from '../../cluster/record/batch.js'
-import { findRingMember } from '../../cluster/record/record.js'
-import type { HostId } from '../../gossip/identity.js'
-import { forecastChange } from '../api/change-forecast.js'
-import { HttpResponse } from '../api/http-response.js'
-import { resolveRingMember } from '../api/resolve-node.js'
-import type { ApiSources } from '../api/sources.js'
-import { OperatorError } from '../failure.js'
-import { deferred } from '../system/deferred.js'
+import { describeSteps, type AdvisedStep } from '../../base/advice.ts'
+import { msg, type MessageText } from '../../base/message.ts'
+import { toSentence } from '../../base/sentence.ts'
+import { getRemovedHosts, type RingChange } from '../../cluster/change-request.ts'
+import { listMoveParts } from '../../cluster/record/batch.ts'
+import { findRingMember } from '../../cluster/record/record.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import { forecastChange } from '../api/change-forecast.ts'
+import { HttpResponse } from '../api/http-response.ts'
+import { resolveRingMember } from '../api/resolve-node.ts'
+import type { ApiSources } from '../api/sources.ts'
+import { OperatorError } from '../failure.ts'
+import { deferred } from '../system/deferred.ts'
 
 type Departure = Extract<RingChange, { kind: 'leave' | 'remove' }>
 

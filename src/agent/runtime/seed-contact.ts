@@ -1,12 +1,12 @@
 /** Keeps the node's seeds resolved, and starts gossip once it is safe to contact them. */
-import type { Address, Millis } from '../../base/machine.js'
-import type { NodeCommand } from '../../node/node.js'
-import { LastingConditions } from '../events/lasting-conditions.js'
-import type { Host, TransportEncryption } from '../feature.js'
-import { SeedLookup } from '../net/seeds.js'
-import { within } from '../system/deferred.js'
-import type { Scope } from '../system/scope.js'
-import type { AgentComponents } from './components.js'
+import type { Address, Millis } from '../../base/machine.ts'
+import type { NodeCommand } from '../../node/node.ts'
+import { LastingConditions } from '../events/lasting-conditions.ts'
+import type { Host, TransportEncryption } from '../feature.ts'
+import { SeedLookup } from '../net/seeds.ts'
+import { within } from '../system/deferred.ts'
+import type { Scope } from '../system/scope.ts'
+import type { AgentComponents } from './components.ts'
 
 /** How often the seeds resolved so far are probed while other DNS lookups are pending. */
 const SEED_PROBE_INTERVAL_MS: Millis = 1000

@@ -1,12 +1,12 @@
 /** Reports the conflicts among the settings in force, and the agent's own values that the ring overrides. */
-import { command, msg, type MessageText } from '../../base/message.js'
-import { isDetectorSetting, parseDetectorOverrides } from '../../cluster/detector-overrides.js'
-import type { RingRecord } from '../../cluster/record/record.js'
-import { createFinding } from '../../reports/finding.js'
-import type { Configuration } from '../configuration/configuration.js'
-import { describeConflicts } from '../configuration/conflicts.js'
-import { isExplicitlySet } from '../configuration/origins.js'
-import type { LocalFindings } from '../health/local-findings.js'
+import { command, msg, type MessageText } from '../../base/message.ts'
+import { isDetectorSetting, parseDetectorOverrides } from '../../cluster/detector-overrides.ts'
+import type { RingRecord } from '../../cluster/record/record.ts'
+import { createFinding } from '../../reports/finding.ts'
+import type { Configuration } from '../configuration/configuration.ts'
+import { describeConflicts } from '../configuration/conflicts.ts'
+import { isExplicitlySet } from '../configuration/origins.ts'
+import type { LocalFindings } from '../health/local-findings.ts'
 
 export class SettingsInForce {
   /** The overrides that were last reported, as JSON. */

@@ -1,15 +1,15 @@
 /** The platform of a real agent: the system's clocks, its sockets and its state database. */
-import { assertDefined } from '../../base/assert.js'
-import type { Address, Effect, Ticket } from '../../base/machine.js'
-import type { NodeCommand, NodeEvent } from '../../node/node.js'
-import { describeDiskError, describeDiskRemedy, type WriteFailure } from '../disk/disk-fault.js'
-import { StateLostError } from '../disk/state-database.js'
-import { StateStore } from '../disk/state-store.js'
-import { Driver } from '../driver.js'
-import { respondsOverUdp } from '../net/identity-check.js'
-import type { Platform, PlatformListener } from '../platform.js'
-import { machineClock } from '../system/clock.js'
-import type { AgentComponents } from './components.js'
+import { assertDefined } from '../../base/assert.ts'
+import type { Address, Effect, Ticket } from '../../base/machine.ts'
+import type { NodeCommand, NodeEvent } from '../../node/node.ts'
+import { describeDiskError, describeDiskRemedy, type WriteFailure } from '../disk/disk-fault.ts'
+import { StateLostError } from '../disk/state-database.ts'
+import { StateStore } from '../disk/state-store.ts'
+import { Driver } from '../driver.ts'
+import { respondsOverUdp } from '../net/identity-check.ts'
+import type { Platform, PlatformListener } from '../platform.ts'
+import { machineClock } from '../system/clock.ts'
+import type { AgentComponents } from './components.ts'
 
 type PlatformComponents = Pick<
   AgentComponents,

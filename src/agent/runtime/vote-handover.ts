@@ -2,10 +2,10 @@
  * Decides how long a stopping ephemeral agent waits for its leave. If it gives up too early, its
  * votes are lost, and the members that remain may never have a majority again.
  */
-import type { Millis } from '../../base/machine.js'
-import { findRingMember, type RingRecord } from '../../cluster/record/record.js'
-import type { HostId } from '../../gossip/identity.js'
-import type { RingView } from '../../reports/ring-view.js'
+import type { Millis } from '../../base/machine.ts'
+import { findRingMember, type RingRecord } from '../../cluster/record/record.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import type { RingView } from '../../reports/ring-view.ts'
 
 /** The agent gives up after this long without progress. */
 export const HANDOVER_STALL_MS: Millis = 3000

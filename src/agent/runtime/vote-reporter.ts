@@ -1,19 +1,19 @@
 /** Publishes this node's part in the latest epochs, so that any agent can show who decided them. */
-import { BoundedMap } from '../../base/bounded-map.js'
+import { BoundedMap } from '../../base/bounded-map.ts'
 import {
   RING_METADATA_KEY,
   VOTES_METADATA_KEY,
   type ReservedKey,
-} from '../../base/metadata-keys.js'
-import type { Node } from '../../node/node.js'
-import { describeKnownRequests, type KnownRequests } from '../../reports/known-requests.js'
+} from '../../base/metadata-keys.ts'
+import type { Node } from '../../node/node.ts'
+import { describeKnownRequests, type KnownRequests } from '../../reports/known-requests.ts'
 import {
   addVote,
   encodeVotes,
   REPORTED_EPOCHS,
   shouldGossipVotes,
   type ReportedVote,
-} from '../../reports/vote-metadata.js'
+} from '../../reports/vote-metadata.ts'
 
 type Publish = (key: ReservedKey, value: Uint8Array | null) => unknown
 

@@ -1,14 +1,14 @@
 /** Connects the check of the advertised address to the system's interfaces and to DNS. */
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
-import { errorCodes } from '../../base/error-details.js'
+import { errorCodes } from '../../base/error-details.ts'
 import {
   ADDRESS_CHECK_INTERVAL_MS,
   AddressWatch,
   type AddressMove,
   type AddressEnvironment,
-} from '../health/address-watch.js'
-import type { FindingReporter } from '../health/local-findings.js'
+} from '../health/address-watch.ts'
+import type { FindingReporter } from '../health/local-findings.ts'
 import {
   captureSubnet,
   findSourceTowardsSeeds,
@@ -17,13 +17,13 @@ import {
   isVirtualAddress,
   resolveInternalAddress,
   splitValidAddress,
-} from '../net/advertised-address.js'
-import { canonicalAddress, getIpVersion } from '../net/endpoints.js'
-import { resolveLastingAddress } from '../net/lasting-address.js'
-import { resolveHost } from '../net/sockets.js'
-import { monotonic } from '../system/clock.js'
-import type { Scope } from '../system/scope.js'
-import type { AgentComponents } from './components.js'
+} from '../net/advertised-address.ts'
+import { canonicalAddress, getIpVersion } from '../net/endpoints.ts'
+import { resolveLastingAddress } from '../net/lasting-address.ts'
+import { resolveHost } from '../net/sockets.ts'
+import { monotonic } from '../system/clock.ts'
+import type { Scope } from '../system/scope.ts'
+import type { AgentComponents } from './components.ts'
 
 /** @param onMove called if the agent should restart at another address */
 export function watchAddress(

@@ -3,10 +3,10 @@
  * display.
  */
 // oxlint-disable murmur/scoped -- scopes are built on these timers
-import type { Millis, MonotonicMillis, WallMillis } from '../../base/machine.js'
-import { SuspendCounter } from '../../base/suspend-counter.js'
-import { MAX_TIMER_MS, type ScheduleTimer, type ServiceClock } from '../../base/timers.js'
-import { createUptimeReader } from './uptime.js'
+import type { Millis, MonotonicMillis, WallMillis } from '../../base/machine.ts'
+import { SuspendCounter } from '../../base/suspend-counter.ts'
+import { MAX_TIMER_MS, type ScheduleTimer, type ServiceClock } from '../../base/timers.ts'
+import { createUptimeReader } from './uptime.ts'
 
 /** The clocks and timers of an agent: the system's, or the simulator's. */
 export interface AgentClock extends ServiceClock {

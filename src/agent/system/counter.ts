@@ -1,4 +1,4 @@
-import type { MetricName } from './metric-definitions.js'
+import type { MetricName } from './metric-definitions.ts'
 
 /** The value of a counter metric: a total since the agent started. */
 export interface Counter {

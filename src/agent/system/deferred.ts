@@ -1,8 +1,8 @@
 /** Externally settled promises, timeouts and a condition variable. */
-import type { Millis } from '../../base/machine.js'
-import { StopSignal, withTimeout, type ServiceClock } from '../../base/timers.js'
-import { onAbort } from '../../client/when-aborted.js'
-import { startTimer } from './clock.js'
+import type { Millis } from '../../base/machine.ts'
+import { StopSignal, withTimeout, type ServiceClock } from '../../base/timers.ts'
+import { onAbort } from '../../client/when-aborted.ts'
+import { startTimer } from './clock.ts'
 
 /**
  * A promise with the functions that settle it. Rejecting it without a handler does not crash the

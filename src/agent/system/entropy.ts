@@ -1,7 +1,7 @@
 /** Randomness and hashing from `node:crypto`. */
 import type * as Crypto from 'node:crypto'
 import { createRequire } from 'node:module'
-import { Random } from '../../base/random.js'
+import { Random } from '../../base/random.ts'
 
 let crypto: typeof Crypto | undefined
 

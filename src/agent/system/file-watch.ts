@@ -5,8 +5,8 @@
  */
 import { readlinkSync, realpathSync, watch, type FSWatcher } from 'node:fs'
 import { basename, dirname, resolve } from 'node:path'
-import type { Millis } from '../../base/machine.js'
-import { NO_WAIT, type Scope, type Timer } from './scope.js'
+import type { Millis } from '../../base/machine.ts'
+import { NO_WAIT, type Scope, type Timer } from './scope.ts'
 
 /** The fallback for file systems without change notifications, such as NFS. */
 const POLL_INTERVAL_MS: Millis = 30_000

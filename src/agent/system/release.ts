@@ -1,7 +1,7 @@
 /** The version and commit of this build. The build scripts define the two globals. */
 import { readFileSync } from 'node:fs'
-import { MAX_FEATURE_LEVEL } from '../../cluster/record/features.js'
-import type { BuildInfo } from '../../cluster/changes/wire/build-metadata.js'
+import { MAX_FEATURE_LEVEL } from '../../cluster/record/features.ts'
+import type { BuildInfo } from '../../cluster/changes/wire/build-metadata.ts'
 
 declare const MURMUR_VERSION: string | undefined
 declare const MURMUR_COMMIT: string | null | undefined

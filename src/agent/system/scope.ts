@@ -3,8 +3,8 @@
  * scopes, and ends all of them when it closes, so the component needs no `closed` flag of its own.
  */
 import { setMaxListeners } from 'node:events'
-import type { Millis } from '../../base/machine.js'
-import { withTimeout, type ServiceClock } from '../../base/timers.js'
+import type { Millis } from '../../base/machine.ts'
+import { withTimeout, type ServiceClock } from '../../base/timers.ts'
 
 type ScopeClock = Pick<ServiceClock, 'now' | 'after'>
 /** If an action returns a promise, the scope handles its rejection. Other results are ignored. */

@@ -8,8 +8,8 @@
  */
 import { readFileSync } from 'node:fs'
 import { uptime } from 'node:os'
-import type { Millis } from '../../base/machine.js'
-import type { UptimeReading } from '../../base/suspend-counter.js'
+import type { Millis } from '../../base/machine.ts'
+import type { UptimeReading } from '../../base/suspend-counter.ts'
 
 /** Read at load time, before the fake timers of an application's tests can replace it. */
 const { hrtime } = process

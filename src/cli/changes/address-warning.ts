@@ -3,10 +3,10 @@
  * find no node, or the next one at that address.
  */
 import { isIP } from 'node:net'
-import { splitAddress } from '../../base/address.js'
-import { escapeText } from '../../base/escape-text.js'
-import { findMatchingNodes, type NodeIdentifiers } from '../../gossip/member-status.js'
-import { printLine, type CommandContext } from '../command-context.js'
+import { splitAddress } from '../../base/address.ts'
+import { escapeText } from '../../base/escape-text.ts'
+import { findMatchingNodes, type NodeIdentifiers } from '../../gossip/member-status.ts'
+import { printLine, type CommandContext } from '../command-context.ts'
 
 type ListedNode = NodeIdentifiers & { readonly state?: unknown }
 

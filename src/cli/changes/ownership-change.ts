@@ -1,11 +1,11 @@
 /** In a terminal, `--wait` ends with a table of what each node owned before the change and owns now. */
-import type { ClusterStatus } from '../../reports/status.js'
-import { callAgent } from '../client/api.js'
-import { printLine, type CommandContext } from '../command-context.js'
-import { CommandFailure } from '../failure.js'
-import { listOwnershipRows, OWNERSHIP_HEADINGS } from '../layout/range-movement.js'
-import { formatTable } from '../layout/table.js'
-import type { QueryOptions } from '../query-options.js'
+import type { ClusterStatus } from '../../reports/status.ts'
+import { callAgent } from '../client/api.ts'
+import { printLine, type CommandContext } from '../command-context.ts'
+import { CommandFailure } from '../failure.ts'
+import { listOwnershipRows, OWNERSHIP_HEADINGS } from '../layout/range-movement.ts'
+import { formatTable } from '../layout/table.ts'
+import type { QueryOptions } from '../query-options.ts'
 
 /**
  * Notes the present ownership.

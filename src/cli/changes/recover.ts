@@ -3,27 +3,27 @@
  * loss of quorum. It modifies the data directories of stopped agents. Without --yes it only shows
  * what would be lost.
  */
-import { findMatchingNodes } from '../../gossip/member-status.js'
-import { formatList } from '../../base/format-list.js'
-import { toSentence } from '../../base/sentence.js'
-import { errorMessage } from '../../base/error-details.js'
-import { remoteCommand } from '../../base/message.js'
-import { escapeText } from '../../base/escape-text.js'
+import { findMatchingNodes } from '../../gossip/member-status.ts'
+import { formatList } from '../../base/format-list.ts'
+import { toSentence } from '../../base/sentence.ts'
+import { errorMessage } from '../../base/error-details.ts'
+import { remoteCommand } from '../../base/message.ts'
+import { escapeText } from '../../base/escape-text.ts'
 import { readFile } from 'node:fs/promises'
-import { openStoppedNode, type StoppedNode } from '../../agent/disk/offline-recovery.js'
-import { probeTcpPort } from '../../agent/net/tcp-probe.js'
+import { openStoppedNode, type StoppedNode } from '../../agent/disk/offline-recovery.ts'
+import { probeTcpPort } from '../../agent/net/tcp-probe.ts'
 import {
   computeKeyspaceLosses,
   findAdoptionObstacle,
   recoverRing,
-} from '../../cluster/changes/recovery/recovery.js'
-import { getLastKnownAddress } from '../../cluster/record/member-address.js'
-import { decodeRecord, type EncodedRecord } from '../../cluster/record/record-codec.js'
-import { getClusterId, getNodeName, formatNodeNames } from '../../cluster/record/record.js'
-import { CommandFailure, usageError } from '../failure.js'
-import { formatPaddedTable } from '../layout/table.js'
-import { writeFileAtomically } from '../text-files.js'
-import type { CommandContext } from '../command-context.js'
+} from '../../cluster/changes/recovery/recovery.ts'
+import { getLastKnownAddress } from '../../cluster/record/member-address.ts'
+import { decodeRecord, type EncodedRecord } from '../../cluster/record/record-codec.ts'
+import { getClusterId, getNodeName, formatNodeNames } from '../../cluster/record/record.ts'
+import { CommandFailure, usageError } from '../failure.ts'
+import { formatPaddedTable } from '../layout/table.ts'
+import { writeFileAtomically } from '../text-files.ts'
+import type { CommandContext } from '../command-context.ts'
 
 /** How many lost members are tested with a TCP connection at once. */
 const CONCURRENT_PROBES = 128

@@ -3,20 +3,20 @@
  * stable when no range movement or change request is pending and all live nodes have the same ring
  * record.
  */
-import { decodeChangeLabel, toCommandLabel } from '../../base/change-labels.js'
+import { decodeChangeLabel, toCommandLabel } from '../../base/change-labels.ts'
 import * as v from 'valibot'
-import { tryParseJson } from '../../base/json.js'
-import { escapeText } from '../../base/escape-text.js'
-import type { ChangeTracker, ChangeResult } from '../../client/change-tracker.js'
-import type { ClusterResponse, MovesResponse } from '../../client/change-schemas.js'
-import { getStreamItemSchema, buildHttpRequest } from '../../client/route-types.js'
-import { abortableSleep } from '../../client/when-aborted.js'
-import { callAgent, isAgentUnavailable, MAX_FAILED_POLLS } from '../client/api.js'
-import { followAgent } from '../client/follow.js'
-import type { CommandContext } from '../command-context.js'
-import { codedFailure, CommandFailure } from '../failure.js'
-import { command, msg } from '../../base/message.js'
-import { createWaitDisplay } from './wait-display.js'
+import { tryParseJson } from '../../base/json.ts'
+import { escapeText } from '../../base/escape-text.ts'
+import type { ChangeTracker, ChangeResult } from '../../client/change-tracker.ts'
+import type { ClusterResponse, MovesResponse } from '../../client/change-schemas.ts'
+import { getStreamItemSchema, buildHttpRequest } from '../../client/route-types.ts'
+import { abortableSleep } from '../../client/when-aborted.ts'
+import { callAgent, isAgentUnavailable, MAX_FAILED_POLLS } from '../client/api.ts'
+import { followAgent } from '../client/follow.ts'
+import type { CommandContext } from '../command-context.ts'
+import { codedFailure, CommandFailure } from '../failure.ts'
+import { command, msg } from '../../base/message.ts'
+import { createWaitDisplay } from './wait-display.ts'
 
 const POLL_INTERVAL_MS = 250
 /**

@@ -1,14 +1,14 @@
 /** Shows on stderr what `--wait` is waiting for: as a progress bar in a terminal, or else as a log. */
-import { escapeText } from '../../base/escape-text.js'
-import type { ClusterResponse, MovesResponse } from '../../client/change-schemas.js'
-import type { CommandContext } from '../command-context.js'
+import { escapeText } from '../../base/escape-text.ts'
+import type { ClusterResponse, MovesResponse } from '../../client/change-schemas.ts'
+import type { CommandContext } from '../command-context.ts'
 import {
   formatProgressBar,
   formatStreamingProgress,
   listStreams,
   type ReceiverProgress,
-} from '../layout/range-movement.js'
-import { wrapParagraph } from '../terminal/clip.js'
+} from '../layout/range-movement.ts'
+import { wrapParagraph } from '../terminal/clip.ts'
 
 export interface WaitProgress {
   readonly moves: MovesResponse

@@ -1,14 +1,14 @@
 /** What `murmur wait` can wait for: the end of a change, or nodes that are normal, gone or on standby. */
-import { escapeText } from '../../base/escape-text.js'
-import { command, msg } from '../../base/message.js'
-import type { ClusterResponse } from '../../client/change-schemas.js'
-import { findMatchingNodes, type NodeIdentifiers } from '../../gossip/member-status.js'
-import { findPresentOrDeparted } from '../../reports/departed-nodes.js'
-import { callAgent } from '../client/api.js'
-import type { CommandContext } from '../command-context.js'
-import { codedFailure, CommandFailure } from '../failure.js'
-import { warnOfAddresses } from './address-warning.js'
-import { notAppliedError } from './change-outcome.js'
+import { escapeText } from '../../base/escape-text.ts'
+import { command, msg } from '../../base/message.ts'
+import type { ClusterResponse } from '../../client/change-schemas.ts'
+import { findMatchingNodes, type NodeIdentifiers } from '../../gossip/member-status.ts'
+import { findPresentOrDeparted } from '../../reports/departed-nodes.ts'
+import { callAgent } from '../client/api.ts'
+import type { CommandContext } from '../command-context.ts'
+import { codedFailure, CommandFailure } from '../failure.ts'
+import { warnOfAddresses } from './address-warning.ts'
+import { notAppliedError } from './change-outcome.ts'
 
 export interface Reached {
   /** The output with --json. */

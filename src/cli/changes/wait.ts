@@ -2,19 +2,19 @@
  * Implements `murmur wait`: polls an agent until one change has ended, or some nodes have reached a
  * state. Each poll stands alone, so the agent may restart in between.
  */
-import { escapeText } from '../../base/escape-text.js'
-import { command, msg } from '../../base/message.js'
-import { toSentence } from '../../base/sentence.js'
-import type { ClusterResponse } from '../../client/change-schemas.js'
-import { abortableSleep } from '../../client/when-aborted.js'
-import { callAgent } from '../client/api.js'
-import { resolveTargetUrl } from '../client/target.js'
-import { runAbortable, type CommandContext } from '../command-context.js'
-import { codedFailure, CommandFailure, ReservedPortFailure, usageError } from '../failure.js'
-import { printResult } from '../queries/print-response.js'
-import type { QueryOptions } from '../query-options.js'
-import { describePendingWork, interruptedError } from './ring-wait.js'
-import { createWaitDisplay, type WaitDisplay } from './wait-display.js'
+import { escapeText } from '../../base/escape-text.ts'
+import { command, msg } from '../../base/message.ts'
+import { toSentence } from '../../base/sentence.ts'
+import type { ClusterResponse } from '../../client/change-schemas.ts'
+import { abortableSleep } from '../../client/when-aborted.ts'
+import { callAgent } from '../client/api.ts'
+import { resolveTargetUrl } from '../client/target.ts'
+import { runAbortable, type CommandContext } from '../command-context.ts'
+import { codedFailure, CommandFailure, ReservedPortFailure, usageError } from '../failure.ts'
+import { printResult } from '../queries/print-response.ts'
+import type { QueryOptions } from '../query-options.ts'
+import { describePendingWork, interruptedError } from './ring-wait.ts'
+import { createWaitDisplay, type WaitDisplay } from './wait-display.ts'
 import {
   awaitAll,
   awaitChange,
@@ -24,7 +24,7 @@ import {
   type Goal,
   type Pending,
   type Reached,
-} from './wait-goals.js'
+} from './wait-goals.ts'
 
 export interface WaitOptions extends QueryOptions {
   readonly normal?: readonly string[]

@@ -2,12 +2,12 @@
  * Follows the event stream of one agent. Each event is delivered once and in order, even across
  * reconnects.
  */
-import { apiToken } from '../../agent/api/api-headers.js'
-import { AgentPool } from '../../client/agent-pool.js'
-import type { StreamedEvent } from '../../client/event-parser.js'
-import { followEventStream as followAgents, type FollowOptions } from '../../client/follow.js'
-import type { CommandContext } from '../command-context.js'
-import { toCommandFailure } from './api.js'
+import { apiToken } from '../../agent/api/api-headers.ts'
+import { AgentPool } from '../../client/agent-pool.ts'
+import type { StreamedEvent } from '../../client/event-parser.ts'
+import { followEventStream as followAgents, type FollowOptions } from '../../client/follow.ts'
+import type { CommandContext } from '../command-context.ts'
+import { toCommandFailure } from './api.ts'
 
 export interface FollowAgentOptions extends Pick<
   FollowOptions,

@@ -6,7 +6,7 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { readLocalState, type LocalAgent } from './local-cluster-state.js'
+import { readLocalState, type LocalAgent } from './local-cluster-state.ts'
 
 export interface AgentFiles {
   readonly data: string

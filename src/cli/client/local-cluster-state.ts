@@ -5,12 +5,12 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { tryParseJson } from '../../base/json.js'
-import { errorCodes, errorMessage } from '../../base/error-details.js'
-import { containsToken } from '../../base/secrets.js'
-import { CommandFailure } from '../failure.js'
-import { translateFormerFlags } from '../former-flags.js'
-import { replaceFileSync } from '../replace-file-sync.js'
+import { tryParseJson } from '../../base/json.ts'
+import { errorCodes, errorMessage } from '../../base/error-details.ts'
+import { containsToken } from '../../base/secrets.ts'
+import { CommandFailure } from '../failure.ts'
+import { translateFormerFlags } from '../former-flags.ts'
+import { replaceFileSync } from '../replace-file-sync.ts'
 
 const FORMAT_VERSION = 1
 

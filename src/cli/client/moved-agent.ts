@@ -1,7 +1,7 @@
 /** Keeps a command from reaching another cluster than that of the agent in its working directory. */
-import { DEFAULT_DATA_DIR, listRunningApis } from '../../agent/disk/api-file.js'
-import { DEFAULT_API } from '../../client/address.js'
-import { codedFailure } from '../failure.js'
+import { DEFAULT_DATA_DIR, listRunningApis } from '../../agent/disk/api-file.ts'
+import { DEFAULT_API } from '../../client/address.ts'
+import { codedFailure } from '../failure.ts'
 
 /**
  * The agent of ./murmur-data comes first, then the local cluster, and then any other of the directory.

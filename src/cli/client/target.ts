@@ -3,13 +3,13 @@
  * the local cluster in this directory, else the default address. `moved-agent.ts` can refuse both.
  */
 import { join } from 'node:path'
-import { command, type MessageText } from '../../base/message.js'
-import { DEFAULT_API } from '../../client/address.js'
-import { parseApiUrl } from './api.js'
-import { listLocalAgents, type ListedAgent } from './local-agents.js'
-import { LOCAL_DIR } from './local-cluster-directory.js'
-import { checkAgentHasNotMoved } from './moved-agent.js'
-import type { CommandContext } from '../command-context.js'
+import { command, type MessageText } from '../../base/message.ts'
+import { DEFAULT_API } from '../../client/address.ts'
+import { parseApiUrl } from './api.ts'
+import { listLocalAgents, type ListedAgent } from './local-agents.ts'
+import { LOCAL_DIR } from './local-cluster-directory.ts'
+import { checkAgentHasNotMoved } from './moved-agent.ts'
+import type { CommandContext } from '../command-context.ts'
 
 /**
  * Returns the URL of the agent to contact. On a terminal, prints a notice if a local agent was

@@ -5,9 +5,9 @@
  */
 import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
-import type * as AgentScript from './agent-script.js'
-import { CachedScript } from './cached-script.js'
-import { StartMarker } from './start-marker.js'
+import type * as AgentScript from './agent-script.ts'
+import { CachedScript } from './cached-script.ts'
+import { StartMarker } from './start-marker.ts'
 
 /** By then an agent has usually joined its cluster, and V8 has not yet discarded unused bytecode. */
 const SAVE_DELAY_MS = 10_000
@@ -31,7 +31,7 @@ export async function loadAndRunAgent(args: readonly string[]): Promise<number> 
   const marker = StartMarker.prepare(SCRIPT_PATH)
   const script = marker && openAgentScript((cacheId) => marker.create(cacheId))
   if (marker === undefined || script === undefined)
-    return (await import('../agent-main.js')).runAgentCommand(args)
+    return (await import('../agent-main.ts')).runAgentCommand(args)
   if (!script.isCached) setTimeout(() => script.saveCache(), SAVE_DELAY_MS).unref()
   const removeMarker = removeAtStopSignal(marker)
   const exitCode = await runAgentScript(script).runAgentCommand(args, removeMarker)

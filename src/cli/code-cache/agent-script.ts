@@ -1,7 +1,7 @@
 /** The entry point of the script that runs `murmur agent` from a code cache. */
 import { join } from 'node:path'
-import { runAgent } from '../../compose/agent.js'
-import { runAgentCommand } from '../agent-main.js'
+import { runAgent } from '../../compose/agent.ts'
+import { runAgentCommand } from '../agent-main.ts'
 
 export { runAgentCommand }
 

@@ -11,7 +11,7 @@ import { statSync, writeFileSync, type Stats } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { Script } from 'node:vm'
 import { crc32 } from 'node:zlib'
-import { replaceFileSync } from '../replace-file-sync.js'
+import { replaceFileSync } from '../replace-file-sync.ts'
 
 const CHECKSUM_BYTES = 4
 const WRITABLE_BY_OTHERS = constants.S_IWGRP | constants.S_IWOTH

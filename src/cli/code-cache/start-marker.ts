@@ -10,7 +10,7 @@ import { accessSync, constants, readdirSync, rmSync, statSync, writeFileSync } f
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { START_MARKER_PREFIX } from '../../agent/disk/private-files.js'
+import { START_MARKER_PREFIX } from '../../agent/disk/private-files.ts'
 
 /** An older marker is abandoned even if its process ID is in use: the start hangs, or the ID was reused. */
 const MAX_START_MS = 60_000

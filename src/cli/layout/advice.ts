@@ -1,7 +1,7 @@
 /** Advice from an agent as numbered steps. */
-import { renderMessage, type MessageStyle } from '../../base/message.js'
-import { getStepMessages, type ReceivedAdvice } from '../../client/received-advice.js'
-import { wrapParagraph } from '../terminal/clip.js'
+import { renderMessage, type MessageStyle } from '../../base/message.ts'
+import { getStepMessages, type ReceivedAdvice } from '../../client/received-advice.ts'
+import { wrapParagraph } from '../terminal/clip.ts'
 
 /** How wide text may be, and how commands in it are spelled. */
 export interface TextFormat {

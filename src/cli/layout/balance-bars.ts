@@ -5,8 +5,8 @@
  *      ==|  :      10 % below the fair share
  *        |==:=     15 % above it, and beyond the threshold
  */
-import type { NodeStatus } from '../../reports/status.js'
-import { formatShare, getRatioToFairShare } from './ownership.js'
+import type { NodeStatus } from '../../reports/status.ts'
+import { formatShare, getRatioToFairShare } from './ownership.ts'
 
 type Threshold = number | null | undefined
 type BarNode = Pick<NodeStatus, 'ownership' | 'fairShare'>

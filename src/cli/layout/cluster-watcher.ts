@@ -3,13 +3,13 @@
  * interval, and the latest events are retained. If the agent goes away, the watcher may switch to
  * another.
  */
-import { errorMessage } from '../../base/error-details.js'
-import { escapeDeep } from '../../base/escape-text.js'
-import type { ClusterStatus } from '../../reports/status.js'
-import { callAgent, isAgentUnavailable, shortUrl } from '../client/api.js'
-import { followAgent, type FollowAgentOptions } from '../client/follow.js'
-import { abortableSleep } from '../../client/when-aborted.js'
-import { NodeNames, parseDisplayEvent, type DisplayEvent } from './event-text.js'
+import { errorMessage } from '../../base/error-details.ts'
+import { escapeDeep } from '../../base/escape-text.ts'
+import type { ClusterStatus } from '../../reports/status.ts'
+import { callAgent, isAgentUnavailable, shortUrl } from '../client/api.ts'
+import { followAgent, type FollowAgentOptions } from '../client/follow.ts'
+import { abortableSleep } from '../../client/when-aborted.ts'
+import { NodeNames, parseDisplayEvent, type DisplayEvent } from './event-text.ts'
 
 const POLL_INTERVAL_MS = 2000
 /** The delay before choosing an agent again after an event stream has ended. */

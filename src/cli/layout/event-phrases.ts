@@ -1,5 +1,5 @@
 /** Readable descriptions of events. Their codes are meant for logs and programs. */
-import { formatEventDetails, type DisplayEvent } from './event-text.js'
+import { formatEventDetails, type DisplayEvent } from './event-text.ts'
 
 /**
  * The kinds of events that the dashboard shows, with a description of each. Metadata updates, which

@@ -1,11 +1,11 @@
 /** Formats an agent's events as text, for the terminal and the dashboard. */
 import * as v from 'valibot'
-import { BoundedMap } from '../../base/bounded-map.js'
-import { escapeDeep } from '../../base/escape-text.js'
-import { tryParseJson } from '../../base/json.js'
-import { compareNatural } from '../../base/natural-order.js'
-import { isHostId } from '../../gossip/identity.js'
-import { noteCrashProof } from './phi.js'
+import { BoundedMap } from '../../base/bounded-map.ts'
+import { escapeDeep } from '../../base/escape-text.ts'
+import { tryParseJson } from '../../base/json.ts'
+import { compareNatural } from '../../base/natural-order.ts'
+import { isHostId } from '../../gossip/identity.ts'
+import { noteCrashProof } from './phi.ts'
 
 const eventSchema = v.looseObject({
   time: v.string(),

@@ -1,10 +1,10 @@
 /** Formats an event as one line: time, kind, node and details. */
-import type { Colours } from '../command-context.js'
-import { NO_COLOURS } from '../command-context.js'
-import { describeEvent, describeEventDetails, DISPLAYED_EVENT_KINDS } from './event-phrases.js'
-import { formatEventDetails, type DisplayEvent } from './event-text.js'
-import { padToWidth } from '../terminal/clip.js'
-import { formatClockTime } from './time.js'
+import type { Colours } from '../command-context.ts'
+import { NO_COLOURS } from '../command-context.ts'
+import { describeEvent, describeEventDetails, DISPLAYED_EVENT_KINDS } from './event-phrases.ts'
+import { formatEventDetails, type DisplayEvent } from './event-text.ts'
+import { padToWidth } from '../terminal/clip.ts'
+import { formatClockTime } from './time.ts'
 
 /** Column widths in characters, enough for most event kinds and node names. */
 const KIND_WIDTH = 15

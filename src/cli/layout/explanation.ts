@@ -1,13 +1,13 @@
 /** The output of `murmur explain NODE`: the node's state, who suspected it, and the evidence. */
-import type { EvidenceEntry, Explanation } from '../../client/response-schemas.js'
-import type { Colours } from '../command-context.js'
-import { NO_COLOURS } from '../command-context.js'
-import { wrapParagraph } from '../terminal/clip.js'
-import { formatSteps, type TextFormat } from './advice.js'
-import { formatPhi, noteCrashProof } from './phi.js'
-import { formatPaddedTable } from './table.js'
-import { formatAge, formatClockTime, formatDateTime } from './time.js'
-import { formatWait } from './tolerated-silence.js'
+import type { EvidenceEntry, Explanation } from '../../client/response-schemas.ts'
+import type { Colours } from '../command-context.ts'
+import { NO_COLOURS } from '../command-context.ts'
+import { wrapParagraph } from '../terminal/clip.ts'
+import { formatSteps, type TextFormat } from './advice.ts'
+import { formatPhi, noteCrashProof } from './phi.ts'
+import { formatPaddedTable } from './table.ts'
+import { formatAge, formatClockTime, formatDateTime } from './time.ts'
+import { formatWait } from './tolerated-silence.ts'
 
 const STATE_PHRASES: Readonly<Record<string, string>> = {
   up: 'has been up',

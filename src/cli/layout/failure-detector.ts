@@ -2,17 +2,17 @@
  * The output of `failuredetector`: a table for people, and nodetool's two columns for scripts.
  * Both show the phi that decides, which `gossip/detector/silence-estimate.ts` defines.
  */
-import { at } from '../../base/assert.js'
-import { compareNatural } from '../../base/natural-order.js'
-import type { GossipMember, GossipTable } from '../../client/response-schemas.js'
-import { formatSeconds } from '../../gossip/detector/tolerated-silence.js'
-import type { Colours } from '../command-context.js'
-import { wrapParagraph } from '../terminal/clip.js'
-import { formatNameList } from './names.js'
-import { formatPhi } from './phi.js'
-import { formatTable } from './table.js'
-import { formatElapsed } from './time.js'
-import { formatWait } from './tolerated-silence.js'
+import { at } from '../../base/assert.ts'
+import { compareNatural } from '../../base/natural-order.ts'
+import type { GossipMember, GossipTable } from '../../client/response-schemas.ts'
+import { formatSeconds } from '../../gossip/detector/tolerated-silence.ts'
+import type { Colours } from '../command-context.ts'
+import { wrapParagraph } from '../terminal/clip.ts'
+import { formatNameList } from './names.ts'
+import { formatPhi } from './phi.ts'
+import { formatTable } from './table.ts'
+import { formatElapsed } from './time.ts'
+import { formatWait } from './tolerated-silence.ts'
 
 /** The values of phi that a watch has seen during each member's latest suspicion, by host ID. */
 export type PhiTrails = ReadonlyMap<string, readonly number[]>

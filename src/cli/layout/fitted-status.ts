@@ -3,9 +3,9 @@
  * are dropped first, so dead nodes and the summary line remain. Piped output is not fitted: scripts
  * get nodetool's columns first.
  */
-import type { ClusterStatus, NodeStatus } from '../../reports/status.js'
-import type { Output } from '../command-context.js'
-import { clip, visibleLength, wrap } from '../terminal/clip.js'
+import type { ClusterStatus, NodeStatus } from '../../reports/status.ts'
+import type { Output } from '../command-context.ts'
+import { clip, visibleLength, wrap } from '../terminal/clip.ts'
 import {
   selectNodes,
   formatNodeTable,
@@ -13,8 +13,8 @@ import {
   formatStatusFooter,
   formatStatusTables,
   type StatusOptions,
-} from './status.js'
-import { getReplicaLiveness } from '../../base/store-status.js'
+} from './status.ts'
+import { getReplicaLiveness } from '../../base/store-status.ts'
 
 export function formatStatusForOutput(
   { terminal, columns }: Pick<Output, 'terminal' | 'columns'>,

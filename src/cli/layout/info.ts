@@ -2,9 +2,9 @@
  * Formats `info` as nodetool does, without the fields that do not apply and with murmur's own
  * fields at the end.
  */
-import { formatBuild } from '../../reports/build-info.js'
-import type { InfoResponse } from '../../client/response-schemas.js'
-import { formatLoad } from './status.js'
+import { formatBuild } from '../../reports/build-info.ts'
+import type { InfoResponse } from '../../client/response-schemas.ts'
+import { formatLoad } from './status.ts'
 
 const BYTES_PER_MIB = 1024 * 1024
 

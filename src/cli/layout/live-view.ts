@@ -2,13 +2,13 @@
  * The live view of a cluster, fitted to the terminal: title, status table, recent events and a
  * footer with suggestions. If height is short, the table's legend is dropped first, then the events.
  */
-import type { WatchedCluster } from './cluster-watcher.js'
-import { renderEventAdvice } from '../client/command-style.js'
-import type { Colours } from '../command-context.js'
-import { wrap } from '../terminal/clip.js'
-import { formatEventLine, formatEventSentence } from './event.js'
-import { formatFittedStatus } from './fitted-status.js'
-import type { StatusOptions } from './status.js'
+import type { WatchedCluster } from './cluster-watcher.ts'
+import { renderEventAdvice } from '../client/command-style.ts'
+import type { Colours } from '../command-context.ts'
+import { wrap } from '../terminal/clip.ts'
+import { formatEventLine, formatEventSentence } from './event.ts'
+import { formatFittedStatus } from './fitted-status.ts'
+import type { StatusOptions } from './status.ts'
 
 /** Lines that are shown in full or not at all. They never displace a node. */
 export interface LivePanel {

@@ -1,7 +1,7 @@
 /** The table of `murmur keyspace sizes`. */
-import { formatBytes } from '../../base/quantity.js'
-import type { SizesResponse } from '../../client/change-schemas.js'
-import { formatTable } from './table.js'
+import { formatBytes } from '../../base/quantity.ts'
+import type { SizesResponse } from '../../client/change-schemas.ts'
+import { formatTable } from './table.ts'
 
 export function formatNodeSizes({ nodes }: SizesResponse): string[] {
   if (nodes.length === 0) return ['No node stores data.']

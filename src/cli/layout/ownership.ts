@@ -6,12 +6,12 @@
  * keyspaces have the same replication, show `?` if not, and show primary ranges if there is no
  * keyspace.
  */
-import { formatPercent } from '../../base/format-percent.js'
-import { compareNatural } from '../../base/natural-order.js'
-import { formatCount } from '../../base/quantity.js'
-import type { PreviewResponse } from '../../client/change-schemas.js'
-import type { OwnershipBasis } from '../../cluster/plan/balanced-ownership.js'
-import type { ClusterStatus, NodeStatus } from '../../reports/status.js'
+import { formatPercent } from '../../base/format-percent.ts'
+import { compareNatural } from '../../base/natural-order.ts'
+import { formatCount } from '../../base/quantity.ts'
+import type { PreviewResponse } from '../../client/change-schemas.ts'
+import type { OwnershipBasis } from '../../cluster/plan/balanced-ownership.ts'
+import type { ClusterStatus, NodeStatus } from '../../reports/status.ts'
 
 type NodeShares = Pick<NodeStatus, 'owns' | 'ownsEffective' | 'ownership'>
 

@@ -1,6 +1,6 @@
 /** Formats phi, the suspicion level of the failure detector. */
-import { MAX_PHI } from '../../gossip/probes/phi.js'
-import { PHI_CRASH_PROOF } from '../../gossip/accusation.js'
+import { MAX_PHI } from '../../gossip/probes/phi.ts'
+import { PHI_CRASH_PROOF } from '../../gossip/accusation.ts'
 
 /**
  * Formats phi for a table. `MAX_PHI` stands for any larger value too, and `PHI_CRASH_PROOF` is a

@@ -1,7 +1,7 @@
 /** Sums up the streams of a dry run by the node that receives them. Also used in the browser. */
-import { compareNatural } from '../../base/natural-order.js'
-import type { PreviewResponse } from '../../client/change-schemas.js'
-import { formatNameList } from './names.js'
+import { compareNatural } from '../../base/natural-order.ts'
+import type { PreviewResponse } from '../../client/change-schemas.ts'
+import { formatNameList } from './names.ts'
 
 export type PlannedStreams = NonNullable<PreviewResponse['plan']>['copies']
 type Flow = PlannedStreams[number]['flows'][number]

@@ -1,6 +1,6 @@
 /** The token ranges as arcs of the ring diagram, with their replication state and movements. */
-import type { RangesResponse } from '../../client/response-schemas.js'
-import { getReplicaLiveness } from '../../base/store-status.js'
+import type { RangesResponse } from '../../client/response-schemas.ts'
+import { getReplicaLiveness } from '../../base/store-status.ts'
 
 export interface Arc {
   /** A fraction of a turn, like `to`. The range that wraps around the ring ends above 1. */

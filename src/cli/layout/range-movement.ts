@@ -1,10 +1,10 @@
 /** Formats the progress of a range movement, and how it has changed the ownership of the ring. */
-import { escapeText } from '../../base/escape-text.js'
-import { compareNatural } from '../../base/natural-order.js'
-import { formatBytes } from '../../base/quantity.js'
-import type { MovesResponse } from '../../client/change-schemas.js'
-import type { ClusterStatus } from '../../reports/status.js'
-import { formatShare, getShownShare } from './ownership.js'
+import { escapeText } from '../../base/escape-text.ts'
+import { compareNatural } from '../../base/natural-order.ts'
+import { formatBytes } from '../../base/quantity.ts'
+import type { MovesResponse } from '../../client/change-schemas.ts'
+import type { ClusterStatus } from '../../reports/status.ts'
+import { formatShare, getShownShare } from './ownership.ts'
 
 type OwnerStatus = Pick<ClusterStatus, 'nodes'>
 

@@ -2,25 +2,25 @@
  * The output of `ring --draw`: the ring as a circle, with each range in the colour of its primary
  * replica, the moving ranges on an inner track, and a legend. It fits a terminal of 80 by 24.
  */
-import { toCommandLabel } from '../../base/change-labels.js'
-import { formatCount } from '../../base/quantity.js'
-import { getReplicaLiveness } from '../../base/store-status.js'
-import type { MovesResponse } from '../../client/change-schemas.js'
-import type { RangesResponse, RingResponse } from '../../client/response-schemas.js'
-import { drawCircle, drawSwatch, type Band, type ColourDepth } from '../terminal/circle.js'
-import { clip, padToWidth, visibleLength, wrapParagraph } from '../terminal/clip.js'
-import { drawBalanceBar, explainBalanceBars } from './balance-bars.js'
-import { formatNameList } from './names.js'
-import type { NodeColours } from './node-colours.js'
+import { toCommandLabel } from '../../base/change-labels.ts'
+import { formatCount } from '../../base/quantity.ts'
+import { getReplicaLiveness } from '../../base/store-status.ts'
+import type { MovesResponse } from '../../client/change-schemas.ts'
+import type { RangesResponse, RingResponse } from '../../client/response-schemas.ts'
+import { drawCircle, drawSwatch, type Band, type ColourDepth } from '../terminal/circle.ts'
+import { clip, padToWidth, visibleLength, wrapParagraph } from '../terminal/clip.ts'
+import { drawBalanceBar, explainBalanceBars } from './balance-bars.ts'
+import { formatNameList } from './names.ts'
+import type { NodeColours } from './node-colours.ts'
 import {
   formatOwnershipNote,
   formatShare,
   getRatioToFairShare,
   getShownShare,
-} from './ownership.js'
-import { computeMovingArcs, findArcAt, tokenToTurn, type MovingArc } from './range-arcs.js'
-import { listRingOwners, type RingOwner } from './ring-owners.js'
-import { formatTable } from './table.js'
+} from './ownership.ts'
+import { computeMovingArcs, findArcAt, tokenToTurn, type MovingArc } from './range-arcs.ts'
+import { listRingOwners, type RingOwner } from './ring-owners.ts'
+import { formatTable } from './table.ts'
 
 export interface RingDrawing {
   readonly ring: RingResponse

@@ -2,14 +2,14 @@
  * Decides who gets a colour in the drawing of the ring. In a small cluster, every node does. In a
  * large one, the nodes that deserve attention do, and the others share one per rack or datacenter.
  */
-import { at } from '../../base/assert.js'
-import { compareNatural } from '../../base/natural-order.js'
-import { getReplicaLiveness } from '../../base/store-status.js'
-import type { RingResponse } from '../../client/response-schemas.js'
-import type { Paint } from '../terminal/circle.js'
-import { NODE_COLOURS, type NodeColours } from './node-colours.js'
-import { getShownShare } from './ownership.js'
-import { abbreviateNames } from './short-names.js'
+import { at } from '../../base/assert.ts'
+import { compareNatural } from '../../base/natural-order.ts'
+import { getReplicaLiveness } from '../../base/store-status.ts'
+import type { RingResponse } from '../../client/response-schemas.ts'
+import type { Paint } from '../terminal/circle.ts'
+import { NODE_COLOURS, type NodeColours } from './node-colours.ts'
+import { getShownShare } from './ownership.ts'
+import { abbreviateNames } from './short-names.ts'
 
 type RingNode = RingResponse['nodes'][number]
 

@@ -7,13 +7,13 @@ import type {
   EndpointsResponse,
   RangesResponse,
   RingResponse,
-} from '../../client/response-schemas.js'
-import { compareNatural } from '../../base/natural-order.js'
-import { formatNameList } from './names.js'
-import { formatOwnershipNote, formatShare, getShownShare } from './ownership.js'
-import { formatLoad, formatStateLetters } from './status.js'
-import { formatTable } from './table.js'
-import { padToWidth, visibleLength, wrapParagraph } from '../terminal/clip.js'
+} from '../../client/response-schemas.ts'
+import { compareNatural } from '../../base/natural-order.ts'
+import { formatNameList } from './names.ts'
+import { formatOwnershipNote, formatShare, getShownShare } from './ownership.ts'
+import { formatLoad, formatStateLetters } from './status.ts'
+import { formatTable } from './table.ts'
+import { padToWidth, visibleLength, wrapParagraph } from '../terminal/clip.ts'
 
 /** nodetool's column widths after the address: Rack, Status, State, Load, Owns, Token. */
 const COLUMN_WIDTHS = [12, 7, 8, 16, 20, 44] as const

@@ -2,24 +2,24 @@
  * Formats `murmur status`, which extends the table of nodetool 4 with further columns and a
  * summary, and `murmur nodetool status`, which adds nothing.
  */
-import { splitAddress } from '../../base/address.js'
-import { command, msg, renderMessage, type MessageStyle } from '../../base/message.js'
-import { countNodes, type NodeState } from '../../base/node-counts.js'
-import type { ClusterStatus, NodeStatus } from '../../reports/status.js'
-import type { Colours } from '../command-context.js'
-import { NO_COLOURS } from '../command-context.js'
-import { compareNatural } from '../../base/natural-order.js'
-import { formatNameList, formatWaitReasons } from './names.js'
+import { splitAddress } from '../../base/address.ts'
+import { command, msg, renderMessage, type MessageStyle } from '../../base/message.ts'
+import { countNodes, type NodeState } from '../../base/node-counts.ts'
+import type { ClusterStatus, NodeStatus } from '../../reports/status.ts'
+import type { Colours } from '../command-context.ts'
+import { NO_COLOURS } from '../command-context.ts'
+import { compareNatural } from '../../base/natural-order.ts'
+import { formatNameList, formatWaitReasons } from './names.ts'
 import {
   formatBalanceNote,
   formatOwnershipNote,
   formatShare,
   getShownShare,
   hasEffectiveShares,
-} from './ownership.js'
-import { formatPaddedTable } from './table.js'
-import { getReplicaLiveness, isStoreDown } from '../../base/store-status.js'
-import { tokenCountToWeight } from '../../ring/weight.js'
+} from './ownership.ts'
+import { formatPaddedTable } from './table.ts'
+import { getReplicaLiveness, isStoreDown } from '../../base/store-status.ts'
+import { tokenCountToWeight } from '../../ring/weight.ts'
 
 export interface StatusOptions {
   /** Whether nodes are listed by name instead of address, like nodetool's -r. */

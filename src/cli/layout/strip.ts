@@ -3,15 +3,15 @@
  * one row per node. The taller a block, the more of that part of the ring the node is primary
  * for.
  */
-import { at } from '../../base/assert.js'
-import { getOwnership } from '../../ring/ownership.js'
-import { getPlacement } from '../../ring/placement.js'
-import { simpleStrategy } from '../../ring/replication.js'
-import type { Ring } from '../../ring/ring.js'
-import { renderOwnershipChart } from '../../ring/terminal-chart.js'
-import { compareNatural } from '../../base/natural-order.js'
-import { padToWidth, visibleLength, wrapParagraph } from '../terminal/clip.js'
-import { formatShare } from './ownership.js'
+import { at } from '../../base/assert.ts'
+import { getOwnership } from '../../ring/ownership.ts'
+import { getPlacement } from '../../ring/placement.ts'
+import { simpleStrategy } from '../../ring/replication.ts'
+import type { Ring } from '../../ring/ring.ts'
+import { renderOwnershipChart } from '../../ring/terminal-chart.ts'
+import { compareNatural } from '../../base/natural-order.ts'
+import { padToWidth, visibleLength, wrapParagraph } from '../terminal/clip.ts'
+import { formatShare } from './ownership.ts'
 
 /** Nodes beyond this number are only counted. */
 const MAX_ROWS = 40

@@ -2,7 +2,7 @@
  * A table as nodetool 4 writes it: every cell, the last of a line too, is padded to the widest of
  * its column, with two spaces between.
  */
-import { padToWidth, visibleLength } from '../terminal/clip.js'
+import { padToWidth, visibleLength } from '../terminal/clip.ts'
 
 export function formatPaddedTable(rows: readonly (readonly string[])[]): string[] {
   const widths = columnWidths(rows)

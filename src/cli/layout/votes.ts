@@ -1,7 +1,7 @@
 /** Formats who proposed the latest ring epochs and who agreed to them, for `murmur moves`. */
-import type { MovesResponse } from '../../client/change-schemas.js'
-import { wrapParagraph } from '../terminal/clip.js'
-import { formatNameList } from './names.js'
+import type { MovesResponse } from '../../client/change-schemas.ts'
+import { wrapParagraph } from '../terminal/clip.ts'
+import { formatNameList } from './names.ts'
 
 export function formatVotes(votes: MovesResponse['votes'] = [], columns: number): string[] {
   if (votes.length === 0) return []

@@ -3,17 +3,17 @@ import {
   applyOverrides,
   parseSettings,
   type MemberSettings,
-} from '../../agent/configuration/uniform-settings.js'
-import { SETTINGS_METADATA_KEY } from '../../base/metadata-keys.js'
-import { compareNatural } from '../../base/natural-order.js'
-import { isDetectorSetting } from '../../cluster/detector-overrides.js'
-import { hasFeature } from '../../cluster/record/features.js'
-import { isLiveMember } from '../../gossip/member-status.js'
-import { gossipSettings, type Profile } from '../../gossip/settings.js'
-import { callAgent } from '../client/api.js'
-import { resolveTargetUrl } from '../client/target.js'
-import type { CommandContext } from '../command-context.js'
-import { fetchClusterSettings } from './fetch-cluster-settings.js'
+} from '../../agent/configuration/uniform-settings.ts'
+import { SETTINGS_METADATA_KEY } from '../../base/metadata-keys.ts'
+import { compareNatural } from '../../base/natural-order.ts'
+import { isDetectorSetting } from '../../cluster/detector-overrides.ts'
+import { hasFeature } from '../../cluster/record/features.ts'
+import { isLiveMember } from '../../gossip/member-status.ts'
+import { gossipSettings, type Profile } from '../../gossip/settings.ts'
+import { callAgent } from '../client/api.ts'
+import { resolveTargetUrl } from '../client/target.ts'
+import type { CommandContext } from '../command-context.ts'
+import { fetchClusterSettings } from './fetch-cluster-settings.ts'
 
 export interface SurveyedMember {
   readonly name: string

@@ -1,17 +1,17 @@
 /** Implements `failuredetector` and `nodetool failuredetector`. */
-import { escapeDeep } from '../../base/escape-text.js'
-import { callAgent } from '../client/api.js'
-import { createColours, printLine, type CommandContext } from '../command-context.js'
+import { escapeDeep } from '../../base/escape-text.ts'
+import { callAgent } from '../client/api.ts'
+import { createColours, printLine, type CommandContext } from '../command-context.ts'
 import {
   extendTrails,
   formatDetectorNotes,
   formatDetectorTable,
   formatNodetoolFailureDetector,
   type PhiTrails,
-} from '../layout/failure-detector.js'
-import type { QueryOptions } from '../query-options.js'
-import { fetchAndPrint } from './print-response.js'
-import { watchView, type ViewLoader } from './watch-view.js'
+} from '../layout/failure-detector.ts'
+import type { QueryOptions } from '../query-options.ts'
+import { fetchAndPrint } from './print-response.ts'
+import { watchView, type ViewLoader } from './watch-view.ts'
 
 /** Without a terminal it prints nodetool's layout, because existing scripts parse that. */
 export async function printFailureDetector(

@@ -1,7 +1,7 @@
 /** Reads the cluster-wide settings that the caller may see. */
-import type { ConfigResponse } from '../../client/change-schemas.js'
-import { callAgent } from '../client/api.js'
-import { CommandFailure } from '../failure.js'
+import type { ConfigResponse } from '../../client/change-schemas.ts'
+import { callAgent } from '../client/api.ts'
+import { CommandFailure } from '../failure.ts'
 
 /** The response names the application settings that are withheld. */
 export function fetchClusterSettings(url: string): Promise<ConfigResponse> {

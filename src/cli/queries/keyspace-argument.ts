@@ -3,13 +3,13 @@
  * accepts any name and assumes a replication, so a misplaced word would otherwise go unnoticed.
  */
 import type { Command } from 'commander'
-import { escapeText } from '../../base/escape-text.js'
-import { command, msg } from '../../base/message.js'
-import { callAgent } from '../client/api.js'
-import { resolveTargetUrl } from '../client/target.js'
-import { printLine, type CommandContext } from '../command-context.js'
-import { usageError } from '../failure.js'
-import type { QueryOptions } from '../query-options.js'
+import { escapeText } from '../../base/escape-text.ts'
+import { command, msg } from '../../base/message.ts'
+import { callAgent } from '../client/api.ts'
+import { resolveTargetUrl } from '../client/target.ts'
+import { printLine, type CommandContext } from '../command-context.ts'
+import { usageError } from '../failure.ts'
+import type { QueryOptions } from '../query-options.ts'
 
 /**
  * Warns on stderr if the replication of the keyspace is only assumed.

@@ -1,10 +1,10 @@
 /** Defines `murmur nodetool`, for scripts that were written for Cassandra's nodetool. */
 import { InvalidArgumentError, Option, type Command } from 'commander'
-import type { CommandContext } from '../command-context.js'
-import { usageError } from '../failure.js'
-import { buildApiAddress } from '../foreign-commands.js'
-import { defineQueryCommand, type QueryOptions } from '../query-options.js'
-import { KEYSPACE_HELP } from './ring-commands.js'
+import type { CommandContext } from '../command-context.ts'
+import { usageError } from '../failure.ts'
+import { buildApiAddress } from '../foreign-commands.ts'
+import { defineQueryCommand, type QueryOptions } from '../query-options.ts'
+import { KEYSPACE_HELP } from './ring-commands.ts'
 
 const STATUS_NOTES = `
 Prints only what nodetool status prints. A suspected node is shown as up, and a live node that
@@ -47,12 +47,12 @@ export function addNodetoolCommand(program: Command, context: CommandContext): v
         ...withTarget(options),
         ports: nodetool.opts<NodetoolOptions>().printPort === true,
       }
-      return (await import('./queries.js')).printNodetoolStatus(keyspace, merged, context)
+      return (await import('./queries.ts')).printNodetoolStatus(keyspace, merged, context)
     })
   defineQueryCommand(nodetool, 'failuredetector', 'list the values of phi as nodetool does')
     .addHelpText('after', DETECTOR_NOTES)
     .action(async (options: QueryOptions) => {
-      const { printNodetoolFailureDetector } = await import('./failure-detector.js')
+      const { printNodetoolFailureDetector } = await import('./failure-detector.ts')
       await printNodetoolFailureDetector(withTarget(options), context)
     })
 }

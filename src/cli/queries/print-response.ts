@@ -1,13 +1,13 @@
 /** The common pattern of most commands: call an agent and print its response. */
-import { escapeDeep } from '../../base/escape-text.js'
-import { redactStoreAddress } from '../../base/store-status.js'
-import type { RouteInput } from '../../client/route-types.js'
-import type { Route } from '../../client/routes.js'
-import type { QueryOptions } from '../query-options.js'
-import { callAgentWithBody, type ValidatedResponse } from '../client/api.js'
-import type { CommandContext, Output } from '../command-context.js'
-import type { TextFormat } from '../layout/advice.js'
-import { resolveTargetUrl } from '../client/target.js'
+import { escapeDeep } from '../../base/escape-text.ts'
+import { redactStoreAddress } from '../../base/store-status.ts'
+import type { RouteInput } from '../../client/route-types.ts'
+import type { Route } from '../../client/routes.ts'
+import type { QueryOptions } from '../query-options.ts'
+import { callAgentWithBody, type ValidatedResponse } from '../client/api.ts'
+import type { CommandContext, Output } from '../command-context.ts'
+import type { TextFormat } from '../layout/advice.ts'
+import { resolveTargetUrl } from '../client/target.ts'
 
 export function getTextFormat({ terminal, columns, style }: Output): TextFormat {
   return { columns: terminal ? columns : Infinity, style }

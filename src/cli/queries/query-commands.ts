@@ -2,23 +2,23 @@
  * Names, flags and help of the commands that query one agent. Most are implemented in `queries.ts`.
  */
 import { Option, type Command } from 'commander'
-import { addNodetoolCommand } from './nodetool-command.js'
-import type { EventOptions } from './queries.js'
+import { addNodetoolCommand } from './nodetool-command.ts'
+import type { EventOptions } from './queries.ts'
 import {
   KEYSPACE_HELP,
   OWNERSHIP_HELP,
   replicationOption,
   addRingCommands,
-} from './ring-commands.js'
-import { stateOption, tagOption } from './selection.js'
-import type { HealthOptions } from './health.js'
-import type { StopOptions } from './stopping.js'
-import type { CommandContext } from '../command-context.js'
-import type { ExplainSubject } from '../feature-commands.js'
-import { secondsParser } from '../numbers.js'
-import { defineQueryCommand, rejectEmptyApi, type QueryOptions } from '../query-options.js'
+} from './ring-commands.ts'
+import { stateOption, tagOption } from './selection.ts'
+import type { HealthOptions } from './health.ts'
+import type { StopOptions } from './stopping.ts'
+import type { CommandContext } from '../command-context.ts'
+import type { ExplainSubject } from '../feature-commands.ts'
+import { secondsParser } from '../numbers.ts'
+import { defineQueryCommand, rejectEmptyApi, type QueryOptions } from '../query-options.ts'
 
-const loadQueries = () => import('./queries.js')
+const loadQueries = () => import('./queries.ts')
 
 export function addQueryCommands(
   program: Command,
@@ -79,19 +79,19 @@ function defineTagCommands(program: Command, context: CommandContext): void {
   defineQueryCommand(tag, 'set', 'set tags on the agent')
     .argument('<key=value...>', 'the tags to set, such as role=db')
     .action(async (pairs: string[], options: QueryOptions) => {
-      const { setTags } = await import('./tags.js')
+      const { setTags } = await import('./tags.ts')
       await setTags(pairs, options, context)
     })
   defineQueryCommand(tag, 'list', 'list the tags of all nodes').action(
     async (options: QueryOptions) => {
-      const { listTags } = await import('./tags.js')
+      const { listTags } = await import('./tags.ts')
       await listTags(options, context)
     },
   )
   rejectEmptyApi(defineQueryCommand(tag, 'delete', 'delete tags from the agent'))
     .argument('<key...>', 'the keys to delete, such as role')
     .action(async (keys: string[], options: QueryOptions) => {
-      const { deleteTags } = await import('./tags.js')
+      const { deleteTags } = await import('./tags.ts')
       await deleteTags(keys, options, context)
     })
 }
@@ -153,7 +153,7 @@ function defineInfoCommands(program: Command, context: CommandContext): void {
     .option('-w, --watch', 'update the table continuously, until Ctrl-C')
     .addHelpText('after', PHI_NOTES)
     .action(async (options: QueryOptions & { watch?: true }) =>
-      (await import('./failure-detector.js')).printFailureDetector(options, context),
+      (await import('./failure-detector.ts')).printFailureDetector(options, context),
     )
 }
 
@@ -176,7 +176,7 @@ function defineHealthCommand(program: Command, context: CommandContext): void {
     .addOption(waitOption('wait up to this long until the check succeeds'))
     .addHelpText('after', HEALTH_NOTES)
     .action(async (options: HealthOptions) => {
-      const { checkHealth } = await import('./health.js')
+      const { checkHealth } = await import('./health.ts')
       await checkHealth(options, context)
     })
 }
@@ -222,7 +222,7 @@ function defineStopCommands(program: Command, context: CommandContext): void {
     .addOption(waitOption(`with --if-safe: ${STOP_WAIT_HELP}`))
     .addHelpText('after', LEAVE_NOTES)
     .action(async (node: string | undefined, options: StopOptions) => {
-      const { stopNode } = await import('./stopping.js')
+      const { stopNode } = await import('./stopping.ts')
       await stopNode('leave', node, options, context)
     })
   rejectEmptyApi(defineQueryCommand(program, 'drain', 'stop an agent gracefully for a restart'))
@@ -237,7 +237,7 @@ function defineStopCommands(program: Command, context: CommandContext): void {
     .addOption(waitOption(`with --check or --if-safe: ${STOP_WAIT_HELP}`))
     .addHelpText('after', DRAIN_NOTES)
     .action(async (node: string | undefined, options: StopOptions & { check?: true }) => {
-      const { printStopSafety, stopNode } = await import('./stopping.js')
+      const { printStopSafety, stopNode } = await import('./stopping.ts')
       if (options.check === true) await printStopSafety(node, options, context)
       else await stopNode('drain', node, options, context)
     })

@@ -3,11 +3,11 @@
  * it.
  */
 import { Option, type Command } from 'commander'
-import type { CommandContext } from '../command-context.js'
-import { defineQueryCommand } from '../query-options.js'
-import type { EndpointOptions, RangeOptions } from './queries.js'
+import type { CommandContext } from '../command-context.ts'
+import { defineQueryCommand } from '../query-options.ts'
+import type { EndpointOptions, RangeOptions } from './queries.ts'
 
-const loadQueries = () => import('./queries.js')
+const loadQueries = () => import('./queries.ts')
 
 export const KEYSPACE_HELP = 'show effective ownership in this keyspace, counting all replicas'
 

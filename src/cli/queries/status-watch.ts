@@ -2,12 +2,12 @@
  * Implements `status --watch`: the status table and recent events of one agent, redrawn on each
  * change.
  */
-import type { WatchedCluster } from '../layout/cluster-watcher.js'
-import { watchCluster } from '../layout/cluster-watcher.js'
-import { Screen } from '../terminal/screen.js'
-import { renderLiveView, type LiveView } from '../layout/live-view.js'
-import { callAgent } from '../client/api.js'
-import { createColours, type CommandContext } from '../command-context.js'
+import type { WatchedCluster } from '../layout/cluster-watcher.ts'
+import { watchCluster } from '../layout/cluster-watcher.ts'
+import { Screen } from '../terminal/screen.ts'
+import { renderLiveView, type LiveView } from '../layout/live-view.ts'
+import { callAgent } from '../client/api.ts'
+import { createColours, type CommandContext } from '../command-context.ts'
 
 /**
  * Runs until Ctrl-C.

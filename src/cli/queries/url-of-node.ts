@@ -1,11 +1,11 @@
 /** Finds the API of a node other than the contacted one. */
-import { command, msg, remoteCommand } from '../../base/message.js'
-import { escapeText } from '../../base/escape-text.js'
-import { apiToken } from '../../agent/api/api-headers.js'
-import { findApiEndpoint, isPlainHttp } from '../../client/endpoints.js'
-import { getCommandLineName } from '../../cluster/recovery-advice.js'
-import { callAgent, shortUrl } from '../client/api.js'
-import { CommandFailure } from '../failure.js'
+import { command, msg, remoteCommand } from '../../base/message.ts'
+import { escapeText } from '../../base/escape-text.ts'
+import { apiToken } from '../../agent/api/api-headers.ts'
+import { findApiEndpoint, isPlainHttp } from '../../client/endpoints.ts'
+import { getCommandLineName } from '../../cluster/recovery-advice.ts'
+import { callAgent, shortUrl } from '../client/api.ts'
+import { CommandFailure } from '../failure.ts'
 
 /**
  * Returns the URL of a node's agent. Verifies the host ID at that URL, so that a command cannot

@@ -1,11 +1,11 @@
 /** Shows a view of one agent's responses again and again, until Ctrl-C. */
-import { errorMessage } from '../../base/error-details.js'
-import { abortableSleep } from '../../client/when-aborted.js'
-import { createTargetChooser } from '../client/target.js'
-import { createColours, runAbortable, type CommandContext } from '../command-context.js'
-import { usageError } from '../failure.js'
-import type { QueryOptions } from '../query-options.js'
-import { Screen } from '../terminal/screen.js'
+import { errorMessage } from '../../base/error-details.ts'
+import { abortableSleep } from '../../client/when-aborted.ts'
+import { createTargetChooser } from '../client/target.ts'
+import { createColours, runAbortable, type CommandContext } from '../command-context.ts'
+import { usageError } from '../failure.ts'
+import type { QueryOptions } from '../query-options.ts'
+import { Screen } from '../terminal/screen.ts'
 
 /** Fetches a view from an agent, and returns the function that renders it for a width. */
 export type ViewLoader = (url: string, stop?: AbortSignal) => Promise<(columns: number) => string[]>

@@ -2,10 +2,10 @@
  * Draws concentric bands as text. With colours, each character shows two pixels, one above the
  * other, so that pixels are square. Without colours, it shows the symbol of the pixel at its centre.
  */
-import { at } from '../../base/assert.js'
-import type { CommandContext } from '../command-context.js'
-import { createColours } from '../command-context.js'
-import { visibleLength } from './clip.js'
+import { at } from '../../base/assert.ts'
+import type { CommandContext } from '../command-context.ts'
+import { createColours } from '../command-context.ts'
+import { visibleLength } from './clip.ts'
 
 /** How many colours the terminal has. */
 export type ColourDepth = 'none' | '256' | 'rgb'

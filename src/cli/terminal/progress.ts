@@ -1,6 +1,6 @@
 /** A progress bar with the time left, on stderr. Without a terminal it prints nothing. */
-import { formatSeconds } from '../../base/quantity.js'
-import type { CommandContext } from '../command-context.js'
+import { formatSeconds } from '../../base/quantity.ts'
+import type { CommandContext } from '../command-context.ts'
 
 export interface Progress {
   /** @param fraction the completed fraction of the work, or undefined if the total is unknown */

@@ -2,8 +2,8 @@
  * A full-screen view that redraws only the lines that changed. It uses the terminal's alternate
  * screen, so that the previous content is restored on exit.
  */
-import { type Output, type CommandContext } from '../command-context.js'
-import { clip, visibleLength } from './clip.js'
+import { type Output, type CommandContext } from '../command-context.ts'
+import { clip, visibleLength } from './clip.ts'
 
 const ENTER_ALTERNATE_SCREEN = '\u001b[?1049h\u001b[?25l\u001b[2J'
 const LEAVE_ALTERNATE_SCREEN = '\u001b[?25h\u001b[?1049l'

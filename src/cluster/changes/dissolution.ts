@@ -10,19 +10,19 @@
  * To dissolve is to restart under a new host ID, and to join the older ring. So the younger ring goes
  * on until the older one has proved, by a record, that it works, and that it grants no lower token.
  */
-import { BoundedMap } from '../../base/bounded-map.js'
-import { NEVER, type Address, type Millis } from '../../base/machine.js'
-import type { HostId } from '../../gossip/identity.js'
-import type { SeedList } from '../../gossip/membership/seeds.js'
-import { WIRE_NUMBER_LIMIT } from '../../gossip/wire/member-update.js'
-import { DEFAULT_LOCK_TTL_MS } from '../lock-durations.js'
-import { NO_DIGEST, type RecordDigest } from '../record/digest.js'
-import { getRingVoters, majority, type RingRecord } from '../record/record.js'
-import type { ChangeRequests } from './requests/requests.js'
-import type { RecordLog } from './state/log.js'
-import type { RingDeps } from './state/ring-deps.js'
-import type { RingMessageHeader, RingMessageOf } from './wire/message.js'
-import type { Learner } from './paxos/learner.js'
+import { BoundedMap } from '../../base/bounded-map.ts'
+import { NEVER, type Address, type Millis } from '../../base/machine.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import type { SeedList } from '../../gossip/membership/seeds.ts'
+import { WIRE_NUMBER_LIMIT } from '../../gossip/wire/member-update.ts'
+import { DEFAULT_LOCK_TTL_MS } from '../lock-durations.ts'
+import { NO_DIGEST, type RecordDigest } from '../record/digest.ts'
+import { getRingVoters, majority, type RingRecord } from '../record/record.ts'
+import type { ChangeRequests } from './requests/requests.ts'
+import type { RecordLog } from './state/log.ts'
+import type { RingDeps } from './state/ring-deps.ts'
+import type { RingMessageHeader, RingMessageOf } from './wire/message.ts'
+import type { Learner } from './paxos/learner.ts'
 
 const MAX_CONTACTS = 16
 /** Gossip reports an agent of another ring again after 30 s. */

@@ -1,10 +1,10 @@
 /** Turns the messages of ring consensus into effects, and delivers those to this node itself. */
-import type { Effect, Millis } from '../../base/machine.js'
-import type { HostId } from '../../gossip/identity.js'
-import type { RingMessageBody } from './wire/message.js'
-import type { RingConsensus } from './ring-consensus.js'
-import type { Peers } from './state/peers.js'
-import type { RingTask } from './state/ring-outbox.js'
+import type { Effect, Millis } from '../../base/machine.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import type { RingMessageBody } from './wire/message.ts'
+import type { RingConsensus } from './ring-consensus.ts'
+import type { Peers } from './state/peers.ts'
+import type { RingTask } from './state/ring-outbox.ts'
 
 type SendTask = Extract<RingTask, { readonly kind: 'send' }>
 

@@ -2,14 +2,14 @@
  * The ownership that the planner balances, and that every table and dry run shows: the fraction of
  * all keys of which a node has a replica. It depends on a replication, which is reported with it.
  */
-import { at } from '../../base/assert.js'
-import type { HostId } from '../../gossip/identity.js'
-import { getFairShares } from '../../ring/imbalance.js'
-import { getOwnership } from '../../ring/ownership.js'
-import { getPlacement, type Placement } from '../../ring/placement.js'
-import { listReplicationFactors, simpleStrategy, type Replication } from '../../ring/replication.js'
-import type { Ring } from '../../ring/ring.js'
-import { DEFAULT_REPLICATION_FACTOR, getKeyspacePlacement, type Keyspace } from '../keyspace.js'
+import { at } from '../../base/assert.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import { getFairShares } from '../../ring/imbalance.ts'
+import { getOwnership } from '../../ring/ownership.ts'
+import { getPlacement, type Placement } from '../../ring/placement.ts'
+import { listReplicationFactors, simpleStrategy, type Replication } from '../../ring/replication.ts'
+import type { Ring } from '../../ring/ring.ts'
+import { DEFAULT_REPLICATION_FACTOR, getKeyspacePlacement, type Keyspace } from '../keyspace.ts'
 
 /** The replication by which ownership is counted. The API returns it as JSON. */
 export interface OwnershipBasis {

@@ -1,18 +1,18 @@
 /** Plans requests to create, alter and drop a keyspace. */
-import type { AdvisedStep } from '../../base/advice.js'
+import type { AdvisedStep } from '../../base/advice.ts'
 import {
   describeReplication,
   listReplicationFactors,
   formatReplicationOption,
   type Replication,
-} from '../../ring/replication.js'
-import { isTieBreaker, type RingRecord } from '../record/record.js'
-import { findConflictingMoves, losesLastReplica } from './affected-ranges.js'
-import { sortUnique } from '../../base/sort-unique.js'
-import { startMove, findGroupsWithoutQuorum, getMoveValues } from './stages.js'
-import { findBalanceKeyspace, getRingChanges, getTokenRing } from './layout.js'
-import { createMove } from './membership.js'
-import { withBalanceKeyspace } from './setting-changes.js'
+} from '../../ring/replication.ts'
+import { isTieBreaker, type RingRecord } from '../record/record.ts'
+import { findConflictingMoves, losesLastReplica } from './affected-ranges.ts'
+import { sortUnique } from '../../base/sort-unique.ts'
+import { startMove, findGroupsWithoutQuorum, getMoveValues } from './stages.ts'
+import { findBalanceKeyspace, getRingChanges, getTokenRing } from './layout.ts'
+import { createMove } from './membership.ts'
+import { withBalanceKeyspace } from './setting-changes.ts'
 import {
   createCommandStep,
   acceptChange,
@@ -20,7 +20,7 @@ import {
   noEffect,
   deferChange,
   type RequestDecision,
-} from './step.js'
+} from './step.ts'
 
 /**
  * The planner compares every range under each replication, so its work grows with the number of

@@ -9,11 +9,11 @@
  *
  * `test/cluster/local-replacement.test.ts` checks this for all small topologies.
  */
-import type { HostId } from '../../gossip/identity.js'
-import type { Member } from '../../ring/member.js'
-import { diffPlacements } from '../../ring/transfer.js'
-import { findRingMember, majority, type Move, type RingRecord } from '../record/record.js'
-import { getMovePlacements } from './affected-ranges.js'
+import type { HostId } from '../../gossip/identity.ts'
+import type { Member } from '../../ring/member.ts'
+import { diffPlacements } from '../../ring/transfer.ts'
+import { findRingMember, majority, type Move, type RingRecord } from '../record/record.ts'
+import { getMovePlacements } from './affected-ranges.ts'
 
 /** Whether the movement follows the rules above instead of needing a majority in each datacenter. */
 export function isLocalReplacement({ kind, loseData }: Move): boolean {

@@ -2,9 +2,9 @@
  * What lock voters report to the planner. A report travels in the list of movements that its node
  * has streamed, under an ID that no movement has, so it needs no message of its own.
  */
-import type { HostId } from '../../gossip/identity.js'
-import type { RingRecord } from '../record/record.js'
-import type { AckLookup } from './step.js'
+import type { HostId } from '../../gossip/identity.ts'
+import type { RingRecord } from '../record/record.ts'
+import type { AckLookup } from './step.ts'
 
 export interface LockVoterReport {
   /**

@@ -1,7 +1,7 @@
 /** A pseudo-random order of members on which all nodes agree. */
-import { scramble } from '../../base/random.js'
-import { hostIdWords, type HostId } from '../../gossip/identity.js'
-import type { RecordMember } from '../record/record.js'
+import { scramble } from '../../base/random.ts'
+import { hostIdWords, type HostId } from '../../gossip/identity.ts'
+import type { RecordMember } from '../record/record.ts'
 
 /** Sorts members by `rankHash`, lowest first. */
 export function sortByRank(members: readonly RecordMember[], seed: string): RecordMember[] {

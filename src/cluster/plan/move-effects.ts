@@ -1,16 +1,16 @@
 /** How the start, completion or rollback of a range movement changes a record's members and bans. */
-import type { Token } from '../../ring/token.js'
-import { getJoiningHosts, getLeavingHosts } from '../record/batch.js'
+import type { Token } from '../../ring/token.ts'
+import { getJoiningHosts, getLeavingHosts } from '../record/batch.ts'
 import {
   getNodeName,
   type BannedNode,
   type Move,
   type RecordMember,
   type RingRecord,
-} from '../record/record.js'
-import { replicationAfter, ringAfterMove } from './layout.js'
-import { withoutDatacenters } from './omitted-datacenters.js'
-import type { HostId } from '../../gossip/identity.js'
+} from '../record/record.ts'
+import { replicationAfter, ringAfterMove } from './layout.ts'
+import { withoutDatacenters } from './omitted-datacenters.ts'
+import type { HostId } from '../../gossip/identity.ts'
 
 /** Returns the record with the member added, or updated if its host ID is already there. */
 export function withMember(record: RingRecord, member: RecordMember): RingRecord {

@@ -1,11 +1,11 @@
 /** How keyspaces stop naming the datacenters that are removed from the ring. */
-import { listReplicationFactors, type Replication } from '../../ring/replication.js'
+import { listReplicationFactors, type Replication } from '../../ring/replication.ts'
 import {
   isTieBreaker,
   type RecordKeyspace,
   type RecordMember,
   type RingRecord,
-} from '../record/record.js'
+} from '../record/record.ts'
 
 /**
  * Returns the keyspaces that change when datacenters are taken out of them, each with its new

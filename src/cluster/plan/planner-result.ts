@@ -1,11 +1,11 @@
 /** What the planner returns: the next record, if any, and the changes it decides or blocks. */
-import type { Advice } from '../../base/advice.js'
-import type { HostId } from '../../gossip/identity.js'
-import type { ChangeRequest } from '../change-request.js'
-import type { PlanReason } from '../record/reason.js'
-import type { RingRecord } from '../record/record.js'
-import type { RequestDecision } from './step.js'
-import type { WaitReason } from './wait-reasons.js'
+import type { Advice } from '../../base/advice.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import type { ChangeRequest } from '../change-request.ts'
+import type { PlanReason } from '../record/reason.ts'
+import type { RingRecord } from '../record/record.ts'
+import type { RequestDecision } from './step.ts'
+import type { WaitReason } from './wait-reasons.ts'
 
 /**
  * A movement or request that cannot proceed now, with the reason. If there is no advice, no action

@@ -2,12 +2,12 @@
  * Size checks for the ring record. A record and the inputs of its proposal share one size limit.
  * `docs/limits.md` lists how many members fit.
  */
-import { DEFAULT_TOKENS } from '../../ring/weight.js'
-import { MAX_RECORD_BYTES, TOKEN_BYTES } from '../record/fields.js'
-import { measureRecord } from '../record/record-codec.js'
-import { findOversizedList, type MemberTokens, type RingRecord } from '../record/record.js'
-import { rejectWithReason, type PlannerRejection } from './step.js'
-import { command as commandText, msg, setting, type MessageText } from '../../base/message.js'
+import { DEFAULT_TOKENS } from '../../ring/weight.ts'
+import { MAX_RECORD_BYTES, TOKEN_BYTES } from '../record/fields.ts'
+import { measureRecord } from '../record/record-codec.ts'
+import { findOversizedList, type MemberTokens, type RingRecord } from '../record/record.ts'
+import { rejectWithReason, type PlannerRejection } from './step.ts'
+import { command as commandText, msg, setting, type MessageText } from '../../base/message.ts'
 
 /**
  * Reserved for the inputs that a proposal carries next to the record, and for the record's reasons.

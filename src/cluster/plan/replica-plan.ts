@@ -3,16 +3,16 @@
  * the old and the new replicas, as with Cassandra's pending ranges. It is read from the old
  * replicas until the movement reaches the stage `read-new`, and then from the new ones.
  */
-import { getOrCompute } from '../../base/cache.js'
-import type { HostId } from '../../gossip/identity.js'
-import type { Member } from '../../ring/member.js'
-import { getPlacement, type Placement } from '../../ring/placement.js'
-import type { Replication } from '../../ring/replication.js'
-import type { Ring } from '../../ring/ring.js'
-import type { Token } from '../../ring/token.js'
-import { getMovePlacements, changesQuorumGroups } from './affected-ranges.js'
-import { getTokenRing } from './layout.js'
-import { findKeyspaceByLabel, type Move, type RingRecord } from '../record/record.js'
+import { getOrCompute } from '../../base/cache.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import type { Member } from '../../ring/member.ts'
+import { getPlacement, type Placement } from '../../ring/placement.ts'
+import type { Replication } from '../../ring/replication.ts'
+import type { Ring } from '../../ring/ring.ts'
+import type { Token } from '../../ring/token.ts'
+import { getMovePlacements, changesQuorumGroups } from './affected-ranges.ts'
+import { getTokenRing } from './layout.ts'
+import { findKeyspaceByLabel, type Move, type RingRecord } from '../record/record.ts'
 
 /** A set of replicas, with the replication that selected them. */
 export interface ReplicaSet {

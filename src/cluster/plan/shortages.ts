@@ -3,10 +3,10 @@
  * without some members. An operator has to know of either, because nothing shows it until another
  * node fails.
  */
-import type { HostId } from '../../gossip/identity.js'
-import type { PlanReason } from '../record/reason.js'
-import type { RecordMember, RingRecord } from '../record/record.js'
-import { listReplicaCounts } from './layout.js'
+import type { HostId } from '../../gossip/identity.ts'
+import type { PlanReason } from '../record/reason.ts'
+import type { RecordMember, RingRecord } from '../record/record.ts'
+import { listReplicaCounts } from './layout.ts'
 
 type Shortage = PlanReason<'leave.too-few-nodes' | 'leave.too-few-racks'>
 

@@ -2,13 +2,13 @@
  * Types and helpers shared by the planner: acknowledgements, plan steps, and decisions on change
  * requests.
  */
-import { createAdvice, type Advice, type AdvisedStep } from '../../base/advice.js'
-import type { HostId } from '../../gossip/identity.js'
-import type { RingRecord } from '../record/record.js'
-import type { MessageText } from '../../base/message.js'
-import { describeReason } from '../record/reason-text.js'
-import type { PlanReason } from '../record/reason.js'
-import { describeWait, type WaitReason } from './wait-reasons.js'
+import { createAdvice, type Advice, type AdvisedStep } from '../../base/advice.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import type { RingRecord } from '../record/record.ts'
+import type { MessageText } from '../../base/message.ts'
+import { describeReason } from '../record/reason-text.ts'
+import type { PlanReason } from '../record/reason.ts'
+import { describeWait, type WaitReason } from './wait-reasons.ts'
 
 export type HostPredicate = (hostId: HostId) => boolean
 

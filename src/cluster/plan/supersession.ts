@@ -15,20 +15,20 @@
  *
  * A request's `stamp` is its timestamp.
  */
-import { encodeUtf8 } from '../../base/utf8.js'
-import { describeReplication } from '../../ring/replication.js'
-import { NO_AUTHOR, type ChangeRequest, type RingChange } from '../change-request.js'
-import { listMoveParts } from '../record/batch.js'
-import { digestHex } from '../record/digest.js'
+import { encodeUtf8 } from '../../base/utf8.ts'
+import { describeReplication } from '../../ring/replication.ts'
+import { NO_AUTHOR, type ChangeRequest, type RingChange } from '../change-request.ts'
+import { listMoveParts } from '../record/batch.ts'
+import { digestHex } from '../record/digest.ts'
 import {
   findRingMember,
   type Move,
   type RequestEffect,
   type RingRecord,
   type RecordedDecision,
-} from '../record/record.js'
-import { planSettingChange } from './setting-changes.js'
-import { planAlterKeyspace, planCreateKeyspace, planDropKeyspace } from './keyspaces.js'
+} from '../record/record.ts'
+import { planSettingChange } from './setting-changes.ts'
+import { planAlterKeyspace, planCreateKeyspace, planDropKeyspace } from './keyspaces.ts'
 
 /**
  * The epoch of the decision that supersedes a request, if any.

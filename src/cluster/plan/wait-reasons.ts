@@ -1,8 +1,8 @@
 /** Why a request or a range movement has to wait. These reasons are never stored in a record. */
-import { describeMovement, type MoveValues } from '../record/reason-text.js'
-import type { PlanReason } from '../record/reason.js'
-import type { MonotonicMillis } from '../../base/machine.js'
-import { formatList } from '../../base/format-list.js'
+import { describeMovement, type MoveValues } from '../record/reason-text.ts'
+import type { PlanReason } from '../record/reason.ts'
+import type { MonotonicMillis } from '../../base/machine.ts'
+import { formatList } from '../../base/format-list.ts'
 
 export type WaitReason = Readonly<
   | { code: 'wait.move-limit'; limit: number }

@@ -4,10 +4,10 @@
  * movement. Requests and operators see one part per node, which has the ID of its request and can be
  * cancelled alone. A member and its named successor are one part: a `leave` with the successor in `by`.
  */
-import { assert } from '../../base/assert.js'
-import { memoize } from '../../base/cache.js'
-import type { HostId } from '../../gossip/identity.js'
-import type { Move, RingRecord } from './record.js'
+import { assert } from '../../base/assert.ts'
+import { memoize } from '../../base/cache.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import type { Move, RingRecord } from './record.ts'
 
 /**
  * What one request asked for: a node's part of a batch, or any other movement in full. Ranges and

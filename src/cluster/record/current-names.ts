@@ -3,9 +3,9 @@
  * restarted with another `--name` or on another host, so output for operators substitutes the
  * current names.
  */
-import type { HostId } from '../../gossip/identity.js'
-import type { EncodedRecord } from './record-codec.js'
-import type { RingRecord } from './record.js'
+import type { HostId } from '../../gossip/identity.ts'
+import type { EncodedRecord } from './record-codec.ts'
+import type { RingRecord } from './record.ts'
 
 export interface CurrentNameSource {
   /** @returns undefined for a node that gossip does not know */

@@ -3,9 +3,9 @@
  * and from literal bytes, so it does not depend on the fields of a record. It carries the target's
  * digest: applying it gives either exactly the target or nothing.
  */
-import { blob, list, struct, type Infer } from '../../base/codec.js'
-import { digestHex } from './digest.js'
-import { count, digest, MAX_RECORD_BYTES } from './fields.js'
+import { blob, list, struct, type Infer } from '../../base/codec.ts'
+import { digestHex } from './digest.ts'
+import { count, digest, MAX_RECORD_BYTES } from './fields.ts'
 
 /**
  * The base is indexed in blocks of this size, which is also the shortest range worth copying. Every

@@ -1,5 +1,5 @@
 /** Reads the English reasons in stored records of feature levels 1 to 4. */
-import type { RecordedReason } from './reason.js'
+import type { RecordedReason } from './reason.ts'
 
 /** Splits a stored sentence into the outcome and the rest. */
 export function decodeLegacyReason(sentence: string): {

@@ -2,10 +2,10 @@
  * A ring record stores the address at which each member joined. The member may since have moved, and
  * another node may have taken that address. Only this module reads it.
  */
-import { address } from '../../base/address.js'
-import type { Codec } from '../../base/codec.js'
-import type { Address } from '../../base/machine.js'
-import type { HostId } from '../../gossip/identity.js'
+import { address } from '../../base/address.ts'
+import type { Codec } from '../../base/codec.ts'
+import type { Address } from '../../base/machine.ts'
+import type { HostId } from '../../gossip/identity.ts'
 
 /** A string that the type check does not accept as an `Address`. */
 export type JoinAddress = string & {

@@ -5,10 +5,10 @@
  * record stores the code and the values, and `reason-text.ts` renders them at the output, where the
  * wording is free to change. Adding a code or a value changes planner output and needs a new level.
  */
-import { tryParseJson } from '../../base/json.js'
-import { truncateText } from '../../base/escape-text.js'
-import { utf8Length } from '../../base/utf8.js'
-import { MAX_ENCODED_REASON_BYTES, type RecordedDecision } from './record.js'
+import { tryParseJson } from '../../base/json.ts'
+import { truncateText } from '../../base/escape-text.ts'
+import { utf8Length } from '../../base/utf8.ts'
+import { MAX_ENCODED_REASON_BYTES, type RecordedDecision } from './record.ts'
 
 interface ValueTypes {
   string: string

@@ -3,19 +3,19 @@
  * and planner output can be compared byte for byte. Decoding never throws, and rejects any bytes
  * that the encoder would not produce.
  */
-import { isOversizedEncoding, decodeBytes } from '../../base/codec.js'
-import { compareTokens, type Token } from '../../ring/token.js'
-import { digestHex, type RecordDigest } from './digest.js'
+import { isOversizedEncoding, decodeBytes } from '../../base/codec.ts'
+import { compareTokens, type Token } from '../../ring/token.ts'
+import { digestHex, type RecordDigest } from './digest.ts'
 import {
   MAX_RECORD_BYTES,
   isStrictlyAscending,
   MAX_RING_MESSAGE_BYTES,
   TOKEN_BYTES,
   tryEncode,
-} from './fields.js'
-import { RingRecord, type RecordMember } from './record.js'
-import { hasJoinedAt } from './member-address.js'
-import { shareMembers } from './shared-members.js'
+} from './fields.ts'
+import { RingRecord, type RecordMember } from './record.ts'
+import { hasJoinedAt } from './member-address.ts'
+import { shareMembers } from './shared-members.ts'
 
 /** Size of a member without its tokens, assuming names of ordinary length. */
 const TYPICAL_MEMBER_BYTES = 128

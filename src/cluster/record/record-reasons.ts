@@ -2,10 +2,10 @@
  * Writes and reads `RingRecord.why`. Codes are stored in the same text field as the sentences that
  * version 0.1.0 wrote, which stored records may still contain.
  */
-import { decodeLegacyReason } from './legacy-reason-text.js'
-import { describeReason } from './reason-text.js'
-import { decodeReason, encodeReason, type PlanReason, type RecordedReason } from './reason.js'
-import { MAX_RECORD_REASONS, type RingRecord } from './record.js'
+import { decodeLegacyReason } from './legacy-reason-text.ts'
+import { describeReason } from './reason-text.ts'
+import { decodeReason, encodeReason, type PlanReason, type RecordedReason } from './reason.ts'
+import { MAX_RECORD_REASONS, type RingRecord } from './record.ts'
 
 /** Sets the reasons of a record. Those beyond the first `MAX_RECORD_REASONS` are left out. */
 export function withReasons(record: RingRecord, reasons: readonly RecordedReason[]): RingRecord {

@@ -2,10 +2,10 @@
  * Lets a decoded record share its unchanged members with its parent. The token ring, the replica
  * placements and the member index are cached by the identity of those objects.
  */
-import { at } from '../../base/assert.js'
-import { hasSameItems } from '../../base/same-items.js'
-import { sameToken } from '../../ring/token.js'
-import { findRingMember, type RecordMember, type RingRecord } from './record.js'
+import { at } from '../../base/assert.ts'
+import { hasSameItems } from '../../base/same-items.ts'
+import { sameToken } from '../../ring/token.ts'
+import { findRingMember, type RecordMember, type RingRecord } from './record.ts'
 
 /** Returns an equal record. If no member has changed, it has the parent's very list. */
 export function shareMembers(record: RingRecord, parent: RingRecord): RingRecord {

@@ -6,8 +6,8 @@
  * planner rejects these entries as settings. Only the simulator writes them, so that rings of a few
  * members run that code.
  */
-import { memoize } from '../../base/cache.js'
-import type { ConfigEntry, RingRecord } from './record.js'
+import { memoize } from '../../base/cache.ts'
+import type { ConfigEntry, RingRecord } from './record.ts'
 
 export interface SizeThresholds {
   /** Up to this cluster size, all members vote. More voters would make ballots slow. */

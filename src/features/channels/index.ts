@@ -1,17 +1,17 @@
 /** Messages between the instances of an application, and the URLs of those instances. */
-import { APPLICATION_METADATA_KEY } from '../../base/metadata-keys.js'
-import { warnApplication } from '../../agent/events/application-warning.js'
-import type { Feature, FeatureState, Host } from '../../agent/feature.js'
+import { APPLICATION_METADATA_KEY } from '../../base/metadata-keys.ts'
+import { warnApplication } from '../../agent/events/application-warning.ts'
+import type { Feature, FeatureState, Host } from '../../agent/feature.ts'
 import {
   callOverNewConnection,
   openApplicationRpc,
   type ApplicationRpc,
-} from './agent/application-rpc.js'
-import { decodeApplicationMetadata } from './agent/channel-codec.js'
-import { ChannelError } from './agent/channel-error.js'
-import { createRelayService, RELAY_SERVICE_PREFIX } from './agent/channel-relay.js'
-import { Channels, type ChannelOptions, type ProgramChannel } from './agent/channels.js'
-import { publishServerUrl } from './agent/server-url.js'
+} from './agent/application-rpc.ts'
+import { decodeApplicationMetadata } from './agent/channel-codec.ts'
+import { ChannelError } from './agent/channel-error.ts'
+import { createRelayService, RELAY_SERVICE_PREFIX } from './agent/channel-relay.ts'
+import { Channels, type ChannelOptions, type ProgramChannel } from './agent/channels.ts'
+import { publishServerUrl } from './agent/server-url.ts'
 
 /** The members of `Agent` through which application instances reach each other. */
 export interface ChannelsFacade {

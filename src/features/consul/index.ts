@@ -1,19 +1,19 @@
 /** The Consul-compatible API, and the history of the databases that Patroni manages with it. */
-import { OperatorError } from '../../agent/failure.js'
-import type { Handlers } from '../../agent/api/route-handler.js'
-import type { Configuration } from '../../agent/configuration/configuration.js'
-import type { Feature, Host } from '../../agent/feature.js'
-import { isBeyondLoopback, isUnauthenticatedApi } from '../../agent/health/unauthenticated-api.js'
-import { splitValidAddress } from '../../agent/net/advertised-address.js'
-import { resolveHost } from '../../agent/net/sockets.js'
-import { joinAddress } from '../../base/address.js'
-import { msg, setting } from '../../base/message.js'
-import { feature as locksFeature } from '../locks/index.js'
-import { feature as servicesFeature } from '../services/index.js'
-import { readPrimaryTerms } from './agent/consul-store.js'
-import { serveDatabaseHistories, serveDatabaseHistory } from './agent/database-history.js'
-import type { ConsulListener } from './agent/listener.js'
-import type { ConsulSources } from './agent/request-handler.js'
+import { OperatorError } from '../../agent/failure.ts'
+import type { Handlers } from '../../agent/api/route-handler.ts'
+import type { Configuration } from '../../agent/configuration/configuration.ts'
+import type { Feature, Host } from '../../agent/feature.ts'
+import { isBeyondLoopback, isUnauthenticatedApi } from '../../agent/health/unauthenticated-api.ts'
+import { splitValidAddress } from '../../agent/net/advertised-address.ts'
+import { resolveHost } from '../../agent/net/sockets.ts'
+import { joinAddress } from '../../base/address.ts'
+import { msg, setting } from '../../base/message.ts'
+import { feature as locksFeature } from '../locks/index.ts'
+import { feature as servicesFeature } from '../services/index.ts'
+import { readPrimaryTerms } from './agent/consul-store.ts'
+import { serveDatabaseHistories, serveDatabaseHistory } from './agent/database-history.ts'
+import type { ConsulListener } from './agent/listener.ts'
+import type { ConsulSources } from './agent/request-handler.ts'
 
 /** End of the warning logged if other hosts can reach the API, which does not support HTTPS. */
 const PLAIN_HTTP_WARNING =
@@ -28,7 +28,7 @@ export const feature: Feature<ConsulListener> = {
 
   async listen({ configuration, log, scope, access, checksUsers, host: started }) {
     const [host, port] = splitValidAddress(configuration.consul)
-    const { openConsul } = await import('./agent/listener.js')
+    const { openConsul } = await import('./agent/listener.ts')
     const sources = started.then(createConsulSources)
     const listener = await openConsul(scope, { host, port }, sources, { access, checksUsers })
     const { address } = listener

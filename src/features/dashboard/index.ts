@@ -1,6 +1,6 @@
 /** Serves the dashboard and the runbook. */
-import type { Feature } from '../../agent/feature.js'
-import { servePage } from './agent/pages.js'
+import type { Feature } from '../../agent/feature.ts'
+import { servePage } from './agent/pages.ts'
 
 export const feature: Feature = {
   routes: () => [

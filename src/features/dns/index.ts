@@ -1,7 +1,7 @@
 /** Answers DNS queries for the cluster's services and nodes. */
-import { splitValidAddress } from '../../agent/net/advertised-address.js'
-import type { Feature } from '../../agent/feature.js'
-import { feature as servicesFeature } from '../services/index.js'
+import { splitValidAddress } from '../../agent/net/advertised-address.ts'
+import type { Feature } from '../../agent/feature.ts'
+import { feature as servicesFeature } from '../services/index.ts'
 
 export const feature: Feature = {
   async listen({ configuration, host: started, scope }) {
@@ -17,7 +17,7 @@ export const feature: Feature = {
       }
     })
     const [host, port] = splitValidAddress(configuration.dns)
-    const { openDns } = await import('./agent/server.js')
+    const { openDns } = await import('./agent/server.ts')
     return openDns(scope, { host, port }, zoneData)
   },
 }

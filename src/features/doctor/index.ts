@@ -1,10 +1,10 @@
 /** Diagnoses the cluster, and serves the findings of all features. */
-import type { Feature, FeatureState } from '../../agent/feature.js'
-import { machineClock, type AgentClock } from '../../agent/system/clock.js'
-import { createDoctorReport } from './agent/doctor-report.js'
-import { checkUnevenSettings } from './agent/uneven-settings.js'
-import { AgentDoctor, PROGRESS_SAMPLE_INTERVAL_MS } from './core/agent-doctor.js'
-import { OVERLOAD_SAMPLE_INTERVAL_MS } from './core/overload-tracker.js'
+import type { Feature, FeatureState } from '../../agent/feature.ts'
+import { machineClock, type AgentClock } from '../../agent/system/clock.ts'
+import { createDoctorReport } from './agent/doctor-report.ts'
+import { checkUnevenSettings } from './agent/uneven-settings.ts'
+import { AgentDoctor, PROGRESS_SAMPLE_INTERVAL_MS } from './core/agent-doctor.ts'
+import { OVERLOAD_SAMPLE_INTERVAL_MS } from './core/overload-tracker.ts'
 
 interface DoctorState extends FeatureState {
   readonly doctor: AgentDoctor

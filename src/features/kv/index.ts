@@ -1,13 +1,13 @@
 /** Stores this node's rows: in the built-in key-value store, or in an external one. */
-import { getRowsDirectory } from '../../agent/disk/rows-directory.js'
-import type { Feature } from '../../agent/feature.js'
-import type { KvState } from './agent/kv-sources.js'
-import { createKvRoutes } from './agent/routes.js'
+import { getRowsDirectory } from '../../agent/disk/rows-directory.ts'
+import type { Feature } from '../../agent/feature.ts'
+import type { KvState } from './agent/kv-sources.ts'
+import { createKvRoutes } from './agent/routes.ts'
 
 export const feature: Feature<KvState> = {
   async check({ kv, dataDir, storage }) {
     if (!kv) return
-    const { checkEngineKind } = await import('./agent/open-storage.js')
+    const { checkEngineKind } = await import('./agent/open-storage.ts')
     await checkEngineKind(
       { directory: getRowsDirectory(dataDir), rebuildSteps: [] },
       storage !== '',
@@ -16,10 +16,10 @@ export const feature: Feature<KvState> = {
 
   async open(host) {
     if (host.configuration.externalData) {
-      const { openExternalDataPlane } = await import('./agent/open-external.js')
+      const { openExternalDataPlane } = await import('./agent/open-external.ts')
       return openExternalDataPlane(host)
     }
-    const { openEmbeddedDataPlane } = await import('./agent/open-embedded.js')
+    const { openEmbeddedDataPlane } = await import('./agent/open-embedded.ts')
     return openEmbeddedDataPlane(host)
   },
 

@@ -1,11 +1,11 @@
 /** Exposes the metrics of the kernel and of all features to Prometheus. */
-import { HttpResponse } from '../../agent/api/http-response.js'
-import type { Handlers } from '../../agent/api/route-handler.js'
-import { unsynchronizedResponse } from '../../agent/api/error-response.js'
-import type { Feature } from '../../agent/feature.js'
-import { isLoopback } from '../../base/address.js'
-import type { MetricRegistry } from './agent/metrics.js'
-import { listScrapeTargets } from './agent/scrape-targets.js'
+import { HttpResponse } from '../../agent/api/http-response.ts'
+import type { Handlers } from '../../agent/api/route-handler.ts'
+import { unsynchronizedResponse } from '../../agent/api/error-response.ts'
+import type { Feature } from '../../agent/feature.ts'
+import { isLoopback } from '../../base/address.ts'
+import type { MetricRegistry } from './agent/metrics.ts'
+import { listScrapeTargets } from './agent/scrape-targets.ts'
 
 /** The members of `Agent` that export its metrics. */
 export interface MonitoringFacade {
@@ -28,7 +28,7 @@ export interface MonitoringFacade {
 }
 
 /** Imported lazily, because most agents are never scraped. */
-const loadMetrics = () => import('./agent/metrics.js')
+const loadMetrics = () => import('./agent/metrics.ts')
 
 export const feature: Feature = {
   open({ sources }) {

@@ -1,14 +1,14 @@
 /** Shard groups, in which each key has at most one owner among an application's instances. */
-import { warnApplication } from '../../agent/events/application-warning.js'
-import type { Feature, FeatureState, Host } from '../../agent/feature.js'
-import type { Millis } from '../../base/machine.js'
-import { WORK_STOP_MS } from '../../cluster/lock-durations.js'
-import { feature as channelsFeature } from '../channels/index.js'
-import { explainUnavailableLocks } from '../locks/agent/lock-error.js'
-import { feature as locksFeature } from '../locks/index.js'
-import { ShareError } from './agent/share-error.js'
-import type { Share, ShareOptions } from './agent/shared-group.js'
-import { SharedGroups, type ShareHost } from './agent/group-manager.js'
+import { warnApplication } from '../../agent/events/application-warning.ts'
+import type { Feature, FeatureState, Host } from '../../agent/feature.ts'
+import type { Millis } from '../../base/machine.ts'
+import { WORK_STOP_MS } from '../../cluster/lock-durations.ts'
+import { feature as channelsFeature } from '../channels/index.ts'
+import { explainUnavailableLocks } from '../locks/agent/lock-error.ts'
+import { feature as locksFeature } from '../locks/index.ts'
+import { ShareError } from './agent/share-error.ts'
+import type { Share, ShareOptions } from './agent/shared-group.ts'
+import { SharedGroups, type ShareHost } from './agent/group-manager.ts'
 
 /** The member of `Agent` for shard groups. */
 export interface ShardingFacade {

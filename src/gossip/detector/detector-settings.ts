@@ -1,6 +1,6 @@
 /** The settings of the failure detector that can change while a node runs. */
-import type { SettingValues } from '../../base/settings.js'
-import { protocolSettings } from '../protocol-settings.js'
+import type { SettingValues } from '../../base/settings.ts'
+import { protocolSettings } from '../protocol-settings.ts'
 
 const { phiThreshold, phiAcceptablePause, slowMemberTimeout } = protocolSettings
 

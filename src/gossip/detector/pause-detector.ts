@@ -3,14 +3,14 @@
  * deadline that it had requested. `../timers.ts` then extends the deadlines of the other components,
  * so that a local pause is never taken for the failure of other members.
  */
-import { NEVER, type Millis } from '../../base/machine.js'
-import type { BaselineSwitches } from '../baseline.js'
-import type { Counters } from '../counters.js'
-import type { Outbox } from '../outbox.js'
-import type { LocalHealth } from '../probes/local-health.js'
-import { LONG_PAUSE_MS } from '../probes/pending-pings.js'
-import type { ProtocolSettings } from '../protocol-settings.js'
-import type { MemberTable } from '../table/members.js'
+import { NEVER, type Millis } from '../../base/machine.ts'
+import type { BaselineSwitches } from '../baseline.ts'
+import type { Counters } from '../counters.ts'
+import type { Outbox } from '../outbox.ts'
+import type { LocalHealth } from '../probes/local-health.ts'
+import { LONG_PAUSE_MS } from '../probes/pending-pings.ts'
+import type { ProtocolSettings } from '../protocol-settings.ts'
+import type { MemberTable } from '../table/members.ts'
 
 /**
  * Lateness below this fraction of `pauseThreshold` is normal timer or garbage collection jitter,

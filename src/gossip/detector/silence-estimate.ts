@@ -9,10 +9,10 @@
  * threshold. The estimate does not depend on the threshold, so twice the threshold tolerates twice
  * the silence, whatever the conditions.
  */
-import type { Millis } from '../../base/machine.js'
-import { ln, log10 } from '../../base/math.js'
-import type { BaselineSwitches } from '../baseline.js'
-import { LN10 } from '../probes/phi.js'
+import type { Millis } from '../../base/machine.ts'
+import { ln, log10 } from '../../base/math.ts'
+import type { BaselineSwitches } from '../baseline.ts'
+import { LN10 } from '../probes/phi.ts'
 
 interface ConfirmationSettings extends BaselineSwitches {
   readonly suspicionFactor: number

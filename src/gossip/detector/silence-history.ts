@@ -9,9 +9,9 @@
  * A silence that many members shared, as in a partition, has a common cause. It says nothing about
  * any one of them, and is not learned.
  */
-import type { Millis } from '../../base/machine.js'
-import type { MemberLifetime } from '../../base/member-lifetime.js'
-import type { MemberIndex } from '../table/members.js'
+import type { Millis } from '../../base/machine.ts'
+import type { MemberLifetime } from '../../base/member-lifetime.ts'
+import type { MemberIndex } from '../table/members.ts'
 
 interface SilenceSettings {
   readonly phiWindow: number

@@ -6,17 +6,17 @@
  * (`silence-estimate.ts`), but not within `phiAcceptablePause`. No timeout is stored: each step
  * uses the estimate of that moment.
  */
-import { at } from '../../base/assert.js'
-import { NEVER, type Millis } from '../../base/machine.js'
-import type { AccuserSource } from '../dissemination/message-sender.js'
-import { saturatePhi } from '../probes/phi.js'
-import type { MemberIndex } from '../table/members.js'
-import type { ToleratedSilence } from '../view.js'
-import { MAX_ACCUSERS, type MemberUpdate } from '../wire/member-update.js'
-import { hasCrashProof, type Accusation } from '../accusation.js'
-import { computeSilencePhi, sumTerms, type SilenceTerms } from './silence-estimate.js'
-import { computeToleratedSilence, computeToleratedTotal } from './tolerated-silence.js'
-import type { ToleranceSettings } from './tolerated-silence.js'
+import { at } from '../../base/assert.ts'
+import { NEVER, type Millis } from '../../base/machine.ts'
+import type { AccuserSource } from '../dissemination/message-sender.ts'
+import { saturatePhi } from '../probes/phi.ts'
+import type { MemberIndex } from '../table/members.ts'
+import type { ToleratedSilence } from '../view.ts'
+import { MAX_ACCUSERS, type MemberUpdate } from '../wire/member-update.ts'
+import { hasCrashProof, type Accusation } from '../accusation.ts'
+import { computeSilencePhi, sumTerms, type SilenceTerms } from './silence-estimate.ts'
+import { computeToleratedSilence, computeToleratedTotal } from './tolerated-silence.ts'
+import type { ToleranceSettings } from './tolerated-silence.ts'
 
 interface SuspicionSettings extends ToleranceSettings {
   /** The interval between the final pings. 0 disables them. */

@@ -1,7 +1,7 @@
 /** Expresses the terms of an estimate as the silence that each adds, for views and the evidence log. */
-import type { Millis } from '../../base/machine.js'
-import type { ToleratedSilence } from '../view.js'
-import { computeSilenceAtPhi, sumTerms, type SilenceTerms } from './silence-estimate.js'
+import type { Millis } from '../../base/machine.ts'
+import type { ToleratedSilence } from '../view.ts'
+import { computeSilenceAtPhi, sumTerms, type SilenceTerms } from './silence-estimate.ts'
 
 export interface ToleranceSettings {
   readonly phiThreshold: number

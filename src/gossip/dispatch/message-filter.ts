@@ -2,23 +2,23 @@
  * Decodes received bytes, and drops what must not reach the protocol: malformed input, messages of
  * other clusters and rings, and this node's own messages.
  */
-import { BoundedMap } from '../../base/bounded-map.js'
-import type { Address, Channel, Millis } from '../../base/machine.js'
-import type { Counters } from '../counters.js'
+import { BoundedMap } from '../../base/bounded-map.ts'
+import type { Address, Channel, Millis } from '../../base/machine.ts'
+import type { Counters } from '../counters.ts'
 import {
   MAX_DATAGRAM_BYTES,
   MAX_RECEIVED_FRAME_BYTES,
   type MessageSender,
-} from '../dissemination/message-sender.js'
-import { NO_INSTANCE, type Identity, type InstanceId } from '../identity.js'
-import type { SeedList } from '../membership/seeds.js'
-import type { Outbox } from '../outbox.js'
-import type { PendingPings } from '../probes/pending-pings.js'
-import { NO_MEMBER, SELF, type MemberTable } from '../table/members.js'
-import type { UnverifiedMembers } from '../table/unverified-members.js'
-import type { ClusterIdentity } from '../wire/cluster-identity.js'
-import { decodeGossipMessage } from '../wire/codec.js'
-import type { Message } from '../wire/message.js'
+} from '../dissemination/message-sender.ts'
+import { NO_INSTANCE, type Identity, type InstanceId } from '../identity.ts'
+import type { SeedList } from '../membership/seeds.ts'
+import type { Outbox } from '../outbox.ts'
+import type { PendingPings } from '../probes/pending-pings.ts'
+import { NO_MEMBER, SELF, type MemberTable } from '../table/members.ts'
+import type { UnverifiedMembers } from '../table/unverified-members.ts'
+import type { ClusterIdentity } from '../wire/cluster-identity.ts'
+import { decodeGossipMessage } from '../wire/codec.ts'
+import type { Message } from '../wire/message.ts'
 
 /** Limit on remembered addresses of other clusters. The oldest is evicted first. */
 const MAX_FOREIGN_ADDRESSES = 64

@@ -16,23 +16,23 @@
  * A difference that datagrams have not repaired in ten seconds gets one run over a stream. The same
  * difference makes the same messages, so a path that drops large datagrams would lose them every time.
  */
-import { NEVER, type Address, type Channel, type Millis } from '../../base/machine.js'
-import type { Writer } from '../../base/bytes.js'
-import { scramble } from '../../base/random.js'
-import { MAX_HASH_BUCKETS, SECTION, writeMemberDigests, writeFetchRequest } from '../wire/codec.js'
-import type { BaselineSwitches } from '../baseline.js'
-import type { Counters } from '../counters.js'
-import { metadataSize } from '../wire/metadata-set.js'
-import type { InstanceId } from '../identity.js'
-import { isGone } from '../precedence.js'
+import { NEVER, type Address, type Channel, type Millis } from '../../base/machine.ts'
+import type { Writer } from '../../base/bytes.ts'
+import { scramble } from '../../base/random.ts'
+import { MAX_HASH_BUCKETS, SECTION, writeMemberDigests, writeFetchRequest } from '../wire/codec.ts'
+import type { BaselineSwitches } from '../baseline.ts'
+import type { Counters } from '../counters.ts'
+import { metadataSize } from '../wire/metadata-set.ts'
+import type { InstanceId } from '../identity.ts'
+import { isGone } from '../precedence.ts'
 import {
   isPresentStateVersion,
   NO_MEMBER,
   type MemberTable,
   type MemberIndex,
-} from '../table/members.js'
-import type { Message, MemberDigest, MemberDigestSection, FetchRequest } from '../wire/message.js'
-import type { MessageSender, RumorWriter } from './message-sender.js'
+} from '../table/members.ts'
+import type { Message, MemberDigest, MemberDigestSection, FetchRequest } from '../wire/message.ts'
+import type { MessageSender, RumorWriter } from './message-sender.ts'
 
 /**
  * The origin of a message, to which replies are sent. The member index is `NO_MEMBER` if the sender

@@ -8,9 +8,9 @@
  * A period ends at the same time on all members. A few anti-entropy runs then carry all updates, and
  * the tables are equal for the rest of the period.
  */
-import { NEVER, type Millis } from '../../base/machine.js'
-import type { ClusterClock } from '../table/cluster-clock.js'
-import { SELF, type MemberTable } from '../table/members.js'
+import { NEVER, type Millis } from '../../base/machine.ts'
+import type { ClusterClock } from '../table/cluster-clock.ts'
+import { SELF, type MemberTable } from '../table/members.ts'
 
 /** The budget is one update in this time. */
 const UPDATE_COST_MS: Millis = 1000

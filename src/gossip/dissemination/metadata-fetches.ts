@@ -3,10 +3,10 @@
  * member at a time, and leaves it the time to reply. Whatever is announced meanwhile joins the next
  * fetch, so a slow cluster makes fewer and larger ones.
  */
-import { NEVER, type Millis } from '../../base/machine.js'
-import type { InstanceId } from '../identity.js'
-import { NO_MEMBER, type MemberIndex, type MemberTable } from '../table/members.js'
-import type { FetchRequest } from '../wire/message.js'
+import { NEVER, type Millis } from '../../base/machine.ts'
+import type { InstanceId } from '../identity.ts'
+import { NO_MEMBER, type MemberIndex, type MemberTable } from '../table/members.ts'
+import type { FetchRequest } from '../wire/message.ts'
 
 /** Fetches are batched for this long, so that the metadata of many nodes arrives over one stream. */
 const BATCH_DELAY_MS: Millis = 50

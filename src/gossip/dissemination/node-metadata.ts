@@ -9,15 +9,15 @@
  * A deleted key keeps its entry, so that the deletion spreads. Such entries have a quota of their own,
  * beyond which the node discards them by renewing its generation (`membership/local-member.ts`).
  */
-import { isInformingKey, RESERVED_METADATA_KEYS } from '../../base/metadata-keys.js'
-import type { Millis } from '../../base/machine.js'
-import { utf8Length } from '../../base/utf8.js'
+import { isInformingKey, RESERVED_METADATA_KEYS } from '../../base/metadata-keys.ts'
+import type { Millis } from '../../base/machine.ts'
+import { utf8Length } from '../../base/utf8.ts'
 import {
   MAX_METADATA_VALUE_BYTES,
   type MetadataUpdate,
   type MetadataVersionNotice,
-} from '../wire/member-update.js'
-import type { Counters } from '../counters.js'
+} from '../wire/member-update.ts'
+import type { Counters } from '../counters.ts'
 import {
   findMetadataEntry,
   metadataSize,
@@ -25,15 +25,15 @@ import {
   withMetadataEntry,
   type MetadataEntry,
   type MetadataSet,
-} from '../wire/metadata-set.js'
-import { MAX_NAME_BYTES } from '../identity.js'
-import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from '../table/members.js'
-import type { Outbox } from '../outbox.js'
-import { isGone } from '../precedence.js'
-import { protocolSettings } from '../protocol-settings.js'
-import type { InformingBudget } from './informing-budget.js'
-import type { MetadataFetches } from './metadata-fetches.js'
-import { RUMOR_CONTENT, type RumorQueue } from './rumors.js'
+} from '../wire/metadata-set.ts'
+import { MAX_NAME_BYTES } from '../identity.ts'
+import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from '../table/members.ts'
+import type { Outbox } from '../outbox.ts'
+import { isGone } from '../precedence.ts'
+import { protocolSettings } from '../protocol-settings.ts'
+import type { InformingBudget } from './informing-budget.ts'
+import type { MetadataFetches } from './metadata-fetches.ts'
+import { RUMOR_CONTENT, type RumorQueue } from './rumors.ts'
 
 /**
  * Reserved entries, which the agent publishes itself, may use this multiple of the quota (or of the

@@ -2,11 +2,11 @@
  * The anti-entropy of a simulated baseline (`../baseline.ts`), which is memberlist's push/pull: a
  * node exchanges its whole table with a random member at a fixed interval.
  */
-import type { Millis } from '../../base/machine.js'
-import type { Random } from '../../base/random.js'
-import { NO_MEMBER, type MemberTable } from '../table/members.js'
-import { pickRandomMembers } from '../table/random-members.js'
-import type { AntiEntropy } from './anti-entropy.js'
+import type { Millis } from '../../base/machine.ts'
+import type { Random } from '../../base/random.ts'
+import { NO_MEMBER, type MemberTable } from '../table/members.ts'
+import { pickRandomMembers } from '../table/random-members.ts'
+import type { AntiEntropy } from './anti-entropy.ts'
 
 const BASE_INTERVAL_MS: Millis = 30_000
 const BASE_CLUSTER_SIZE = 32

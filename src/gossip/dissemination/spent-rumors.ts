@@ -6,8 +6,8 @@
  *
  * Spent rumors cause no message of their own, and come after all pending rumors.
  */
-import type { Writer } from '../../base/bytes.js'
-import type { MemberIndex } from '../table/members.js'
+import type { Writer } from '../../base/bytes.ts'
+import type { MemberIndex } from '../table/members.ts'
 
 /** A spent rumor is kept for this many times its send limit in datagrams, whether or not they carry it. */
 const LIFETIME_FACTOR = 3

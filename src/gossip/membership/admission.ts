@@ -3,22 +3,22 @@
  * evidence, and records those that left or were banned. Whether a member is alive is the failure
  * detector's decision, so updates about liveness are passed on to it.
  */
-import type { Millis } from '../../base/machine.js'
-import type { Random } from '../../base/random.js'
-import type { BaselineSwitches } from '../baseline.js'
-import type { Counters } from '../counters.js'
-import { RUMOR_CONTENT, type RumorQueue } from '../dissemination/rumors.js'
-import type { Identity, Incarnation } from '../identity.js'
-import { isBanned, isGone, isPresent, supersedes } from '../precedence.js'
-import type { Prober } from '../probes/prober.js'
-import { isForgotten } from '../table/forgotten.js'
-import { isOlderGeneration } from '../table/generation.js'
-import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from '../table/members.js'
-import type { MissingMembers } from '../table/missing-members.js'
-import type { TombstoneCollector } from '../table/tombstones.js'
-import type { UnverifiedMembers } from '../table/unverified-members.js'
-import type { MemberUpdate, MemberIntroduction } from '../wire/member-update.js'
-import type { MemberTransitions } from './member-transitions.js'
+import type { Millis } from '../../base/machine.ts'
+import type { Random } from '../../base/random.ts'
+import type { BaselineSwitches } from '../baseline.ts'
+import type { Counters } from '../counters.ts'
+import { RUMOR_CONTENT, type RumorQueue } from '../dissemination/rumors.ts'
+import type { Identity, Incarnation } from '../identity.ts'
+import { isBanned, isGone, isPresent, supersedes } from '../precedence.ts'
+import type { Prober } from '../probes/prober.ts'
+import { isForgotten } from '../table/forgotten.ts'
+import { isOlderGeneration } from '../table/generation.ts'
+import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from '../table/members.ts'
+import type { MissingMembers } from '../table/missing-members.ts'
+import type { TombstoneCollector } from '../table/tombstones.ts'
+import type { UnverifiedMembers } from '../table/unverified-members.ts'
+import type { MemberUpdate, MemberIntroduction } from '../wire/member-update.ts'
+import type { MemberTransitions } from './member-transitions.ts'
 
 interface AdmissionSettings extends BaselineSwitches {
   readonly probePeriod: Millis

@@ -1,7 +1,7 @@
 /** Selects the nodes that a leaving or draining node notifies directly. */
-import type { Address } from '../../base/machine.js'
-import { SELF, type MemberIndex, type MemberTable } from '../table/members.js'
-import type { Reconnector } from './reconnect.js'
+import type { Address } from '../../base/machine.ts'
+import { SELF, type MemberIndex, type MemberTable } from '../table/members.ts'
+import type { Reconnector } from './reconnect.ts'
 
 /** Further members learn of the departure through gossip. */
 const MAX_DEPARTURE_RECIPIENTS = 64

@@ -2,25 +2,25 @@
  * Pings the nodes that are not present in the member table: seeds, members known only from gossip or
  * from a previous run, and down members. Their acks let this node join, and heal partitions.
  */
-import type { Address, Millis } from '../../base/machine.js'
-import type { BaselineSwitches } from '../baseline.js'
-import type { AntiEntropy } from '../dissemination/anti-entropy.js'
-import type { Identity } from '../identity.js'
-import type { LocalHealth } from '../probes/local-health.js'
-import type { PendingPings } from '../probes/pending-pings.js'
-import type { Prober } from '../probes/prober.js'
-import type { RttEstimator } from '../probes/round-trip.js'
-import type { ProtocolSettings } from '../protocol-settings.js'
-import type { ClusterClock } from '../table/cluster-clock.js'
-import { isOlderGeneration } from '../table/generation.js'
-import { NO_MEMBER, type MemberTable } from '../table/members.js'
+import type { Address, Millis } from '../../base/machine.ts'
+import type { BaselineSwitches } from '../baseline.ts'
+import type { AntiEntropy } from '../dissemination/anti-entropy.ts'
+import type { Identity } from '../identity.ts'
+import type { LocalHealth } from '../probes/local-health.ts'
+import type { PendingPings } from '../probes/pending-pings.ts'
+import type { Prober } from '../probes/prober.ts'
+import type { RttEstimator } from '../probes/round-trip.ts'
+import type { ProtocolSettings } from '../protocol-settings.ts'
+import type { ClusterClock } from '../table/cluster-clock.ts'
+import { isOlderGeneration } from '../table/generation.ts'
+import { NO_MEMBER, type MemberTable } from '../table/members.ts'
 import {
   shouldUseRelay,
   type UnverifiedMembers,
   type UnverifiedMember,
-} from '../table/unverified-members.js'
-import type { Reconnector } from './reconnect.js'
-import type { SeedList } from './seeds.js'
+} from '../table/unverified-members.ts'
+import type { Reconnector } from './reconnect.ts'
+import type { SeedList } from './seeds.ts'
 
 type DiscoverySettings = Pick<ProtocolSettings, 'initialProbeTimeout' | 'maxProbeTimeout'> &
   BaselineSwitches

@@ -3,15 +3,15 @@
  * its table lacks may well exist. Application hosts do not count: they may have restarted with it,
  * and know as little. It sends nothing, and a later partition does not undo the result.
  */
-import { BoundedMap } from '../../base/bounded-map.js'
-import type { HostId, InstanceId } from '../identity.js'
-import { isGone } from '../precedence.js'
-import { isExpectedBack } from '../role.js'
-import { NO_MEMBER, type MemberIndex } from '../table/members.js'
-import type { RestoredGossipState } from '../table/persisted-state.js'
-import type { Message } from '../wire/message.js'
-import type { SeedList } from './seeds.js'
-import { TableComparison, type LocalTable } from './table-comparison.js'
+import { BoundedMap } from '../../base/bounded-map.ts'
+import type { HostId, InstanceId } from '../identity.ts'
+import { isGone } from '../precedence.ts'
+import { isExpectedBack } from '../role.ts'
+import { NO_MEMBER, type MemberIndex } from '../table/members.ts'
+import type { RestoredGossipState } from '../table/persisted-state.ts'
+import type { Message } from '../wire/message.ts'
+import type { SeedList } from './seeds.ts'
+import { TableComparison, type LocalTable } from './table-comparison.ts'
 
 /** Any one comparison suffices, and each is checked at every message. */
 const MAX_COMPARISONS = 8

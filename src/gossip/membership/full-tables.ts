@@ -2,14 +2,14 @@
  * Notifies a node that it was not admitted because the member table is full, and reports the same
  * notice from a peer. The rejected node keeps probing, so it is admitted once there is space.
  */
-import type { Address, Millis } from '../../base/machine.js'
-import type { MessageSender } from '../dissemination/message-sender.js'
-import type { Identity } from '../identity.js'
-import type { Outbox } from '../outbox.js'
-import { SELF, type MemberTable } from '../table/members.js'
-import type { FullTableView } from '../view.js'
-import { SECTION } from '../wire/codec.js'
-import type { MemberTransitions } from './member-transitions.js'
+import type { Address, Millis } from '../../base/machine.ts'
+import type { MessageSender } from '../dissemination/message-sender.ts'
+import type { Identity } from '../identity.ts'
+import type { Outbox } from '../outbox.ts'
+import { SELF, type MemberTable } from '../table/members.ts'
+import type { FullTableView } from '../view.ts'
+import { SECTION } from '../wire/codec.ts'
+import type { MemberTransitions } from './member-transitions.ts'
 
 /** The minimum time between two events, and how long the view shows a notice. */
 const NOTICE_TTL_MS: Millis = 30_000

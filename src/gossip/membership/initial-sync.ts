@@ -4,13 +4,13 @@
  *
  * The first source may be just as new, so every seed gets the time to respond to its first ping.
  */
-import { NEVER, type Millis } from '../../base/machine.js'
-import type { AntiEntropy } from '../dissemination/anti-entropy.js'
-import type { Prober } from '../probes/prober.js'
-import type { MemberIndex } from '../table/members.js'
-import type { Message } from '../wire/message.js'
-import type { SeedList } from './seeds.js'
-import { TableComparison, type LocalTable } from './table-comparison.js'
+import { NEVER, type Millis } from '../../base/machine.ts'
+import type { AntiEntropy } from '../dissemination/anti-entropy.ts'
+import type { Prober } from '../probes/prober.ts'
+import type { MemberIndex } from '../table/members.ts'
+import type { Message } from '../wire/message.ts'
+import type { SeedList } from './seeds.ts'
+import { TableComparison, type LocalTable } from './table-comparison.ts'
 
 /** The interval doubles with each retry, up to `MAX_RETRIES` times. */
 const RETRY_INTERVAL_MS: Millis = 500

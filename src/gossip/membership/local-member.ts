@@ -8,30 +8,30 @@
  * A node whose generation has ended is silent until the next is persisted. A renewal replaces a
  * generation that is still valid, so the node keeps running in it for as long as the write takes.
  */
-import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
+import { NEVER, type Millis, type Ticket } from '../../base/machine.ts'
 import {
   WIRE_NUMBER_LIMIT,
   type MemberUpdate,
   type MemberIntroduction,
-} from '../wire/member-update.js'
-import { withoutDeletedEntries } from '../wire/metadata-set.js'
-import type { ClusterClock } from '../table/cluster-clock.js'
-import type { Counters } from '../counters.js'
+} from '../wire/member-update.ts'
+import { withoutDeletedEntries } from '../wire/metadata-set.ts'
+import type { ClusterClock } from '../table/cluster-clock.ts'
+import type { Counters } from '../counters.ts'
 import {
   GOSSIP_STORAGE_KEYS,
   encodeNodeHeader,
   encodeStoredNumber,
-} from '../table/persisted-state.js'
-import type { EvidenceLog } from '../table/evidence.js'
-import { isOwnGenerationPlausible, isPlausibleGeneration } from '../table/generation.js'
-import type { LocalHealth } from '../probes/local-health.js'
-import { createIdentity, type Identity } from '../identity.js'
-import { SELF, type MemberTable } from '../table/members.js'
-import { EXPIRED_TOMBSTONE_AGE_MS } from '../table/past-instances.js'
-import type { Outbox } from '../outbox.js'
-import { isBanned, isPresent } from '../precedence.js'
-import { isExpectedBack } from '../role.js'
-import { RUMOR_CONTENT, type RumorQueue } from '../dissemination/rumors.js'
+} from '../table/persisted-state.ts'
+import type { EvidenceLog } from '../table/evidence.ts'
+import { isOwnGenerationPlausible, isPlausibleGeneration } from '../table/generation.ts'
+import type { LocalHealth } from '../probes/local-health.ts'
+import { createIdentity, type Identity } from '../identity.ts'
+import { SELF, type MemberTable } from '../table/members.ts'
+import { EXPIRED_TOMBSTONE_AGE_MS } from '../table/past-instances.ts'
+import type { Outbox } from '../outbox.ts'
+import { isBanned, isPresent } from '../precedence.ts'
+import { isExpectedBack } from '../role.ts'
+import { RUMOR_CONTENT, type RumorQueue } from '../dissemination/rumors.ts'
 
 export type LocalMemberPhase =
   /** Not started yet. */

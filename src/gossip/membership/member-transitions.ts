@@ -7,34 +7,34 @@
  * A member is "present" while it is alive or suspected. The evidence log is the per-member history
  * that `murmur explain` prints.
  */
-import { assert } from '../../base/assert.js'
-import type { Millis } from '../../base/machine.js'
-import { hasCrashProof, PHI_CRASH_PROOF, toReleasedPhi, type Accusation } from '../accusation.js'
-import type { Counters } from '../counters.js'
-import type { MonitoredPeers } from '../probes/monitored-peers.js'
-import type { Accuser } from '../event.js'
-import type { AwaitedMembers } from '../table/awaited-members.js'
-import type { ClusterClock } from '../table/cluster-clock.js'
-import type { EvidenceLog } from '../table/evidence.js'
-import { FORGOTTEN_INCARNATION, isForgotten } from '../table/forgotten.js'
-import type { WallTime } from '../table/wall-time.js'
-import type { HostId, Identity, Incarnation } from '../identity.js'
-import type { MemberStore } from '../table/member-store.js'
+import { assert } from '../../base/assert.ts'
+import type { Millis } from '../../base/machine.ts'
+import { hasCrashProof, PHI_CRASH_PROOF, toReleasedPhi, type Accusation } from '../accusation.ts'
+import type { Counters } from '../counters.ts'
+import type { MonitoredPeers } from '../probes/monitored-peers.ts'
+import type { Accuser } from '../event.ts'
+import type { AwaitedMembers } from '../table/awaited-members.ts'
+import type { ClusterClock } from '../table/cluster-clock.ts'
+import type { EvidenceLog } from '../table/evidence.ts'
+import { FORGOTTEN_INCARNATION, isForgotten } from '../table/forgotten.ts'
+import type { WallTime } from '../table/wall-time.ts'
+import type { HostId, Identity, Incarnation } from '../identity.ts'
+import type { MemberStore } from '../table/member-store.ts'
 import {
   NO_MEMBER,
   SELF,
   type KnownMember,
   type MemberTable,
   type MemberIndex,
-} from '../table/members.js'
-import type { MissingMembers } from '../table/missing-members.js'
-import type { Outbox } from '../outbox.js'
-import { isBanned, isGone, isPresent, type MemberState } from '../precedence.js'
-import { isExpectedBack, isReliedOn } from '../role.js'
-import type { ProbeOrder } from '../probes/probe-order.js'
-import type { RttEstimator } from '../probes/round-trip.js'
-import { RUMOR_CONTENT, type RumorQueue } from '../dissemination/rumors.js'
-import type { ViewDebouncer } from '../probes/view-debouncer.js'
+} from '../table/members.ts'
+import type { MissingMembers } from '../table/missing-members.ts'
+import type { Outbox } from '../outbox.ts'
+import { isBanned, isGone, isPresent, type MemberState } from '../precedence.ts'
+import { isExpectedBack, isReliedOn } from '../role.ts'
+import type { ProbeOrder } from '../probes/probe-order.ts'
+import type { RttEstimator } from '../probes/round-trip.ts'
+import { RUMOR_CONTENT, type RumorQueue } from '../dissemination/rumors.ts'
+import type { ViewDebouncer } from '../probes/view-debouncer.ts'
 
 export interface MemberTransitionsDeps {
   readonly members: MemberTable

@@ -2,19 +2,19 @@
  * Preloads the member table for simulations, because discovery among 10,000 nodes would take 10^8
  * pings. Agents never use this.
  */
-import { at } from '../../base/assert.js'
-import { partitionPoint } from '../../base/binary-search.js'
-import type { Millis } from '../../base/machine.js'
+import { at } from '../../base/assert.ts'
+import { partitionPoint } from '../../base/binary-search.ts'
+import type { Millis } from '../../base/machine.ts'
 import {
   clockwiseDistance,
   ringPosition,
   type MonitoredPeers,
   type RingNeighbours,
-} from '../probes/monitored-peers.js'
-import type { MetadataSet } from '../wire/metadata-set.js'
-import type { Identity, InstanceId } from '../identity.js'
-import { NO_MEMBER, SELF, type MemberTable } from '../table/members.js'
-import type { RumorQueue } from '../dissemination/rumors.js'
+} from '../probes/monitored-peers.ts'
+import type { MetadataSet } from '../wire/metadata-set.ts'
+import type { Identity, InstanceId } from '../identity.ts'
+import { NO_MEMBER, SELF, type MemberTable } from '../table/members.ts'
+import type { RumorQueue } from '../dissemination/rumors.ts'
 
 /** A member to preload. The same object may be shared by the tables of many nodes. */
 export interface PresetMember {

@@ -9,15 +9,15 @@
  * A seed that has left the ring is pinged like any other. Only those pings show a reinstalled host
  * at its address that it must not bootstrap a second ring.
  */
-import { NEVER, type Address, type Millis } from '../../base/machine.js'
-import type { Random } from '../../base/random.js'
-import type { BaselineSwitches } from '../baseline.js'
-import type { ProtocolSettings } from '../protocol-settings.js'
-import { type MemberTable, NO_MEMBER, type MemberIndex, SELF } from '../table/members.js'
-import { pickRandomMembers } from '../table/random-members.js'
-import type { MissingMembers } from '../table/missing-members.js'
-import type { SeedList } from './seeds.js'
-import type { UnverifiedMember } from '../table/unverified-members.js'
+import { NEVER, type Address, type Millis } from '../../base/machine.ts'
+import type { Random } from '../../base/random.ts'
+import type { BaselineSwitches } from '../baseline.ts'
+import type { ProtocolSettings } from '../protocol-settings.ts'
+import { type MemberTable, NO_MEMBER, type MemberIndex, SELF } from '../table/members.ts'
+import { pickRandomMembers } from '../table/random-members.ts'
+import type { MissingMembers } from '../table/missing-members.ts'
+import type { SeedList } from './seeds.ts'
+import type { UnverifiedMember } from '../table/unverified-members.ts'
 
 /** Limits the rate of a single node in small clusters. */
 const MIN_ATTEMPT_INTERVAL_MS: Millis = 250

@@ -4,16 +4,16 @@
  * tombstone age, it may have missed departures, so it restores only addresses and bans. The same
  * applies if its clock was set back, because the downtime is then unknown, and if it had left.
  */
-import type { Millis } from '../../base/machine.js'
-import type { StoredMember, RestoredGossipState } from '../table/persisted-state.js'
-import type { WallTime } from '../table/wall-time.js'
-import type { HostId } from '../identity.js'
-import type { AwaitedMembers } from '../table/awaited-members.js'
-import type { MissingMembers } from '../table/missing-members.js'
-import type { MemberTransitions } from './member-transitions.js'
-import type { SeedList } from './seeds.js'
-import type { UnverifiedMembers } from '../table/unverified-members.js'
-import { isBanned } from '../precedence.js'
+import type { Millis } from '../../base/machine.ts'
+import type { StoredMember, RestoredGossipState } from '../table/persisted-state.ts'
+import type { WallTime } from '../table/wall-time.ts'
+import type { HostId } from '../identity.ts'
+import type { AwaitedMembers } from '../table/awaited-members.ts'
+import type { MissingMembers } from '../table/missing-members.ts'
+import type { MemberTransitions } from './member-transitions.ts'
+import type { SeedList } from './seeds.ts'
+import type { UnverifiedMembers } from '../table/unverified-members.ts'
+import { isBanned } from '../precedence.ts'
 
 /** Gradual clock correction moves the time back by no more than this. */
 const MAX_CLOCK_SLEW_MS: Millis = 1000

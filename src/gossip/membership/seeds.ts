@@ -7,13 +7,13 @@
  * another application. A member that starts in the pool contacts the other seeds itself, so a silent
  * pooled seed is pinged only while the answer is new, and again once it cannot be stale any more.
  */
-import { NEVER, type Address, type Millis } from '../../base/machine.js'
-import { NO_INSTANCE, type HostId, type Identity, type InstanceId } from '../identity.js'
-import { readInternalAddress } from '../internal-address.js'
-import { NO_MEMBER, SELF, type MemberIndex, type MemberTable } from '../table/members.js'
-import type { Outbox } from '../outbox.js'
-import { isBanned, isGone } from '../precedence.js'
-import type { SeedView } from '../view.js'
+import { NEVER, type Address, type Millis } from '../../base/machine.ts'
+import { NO_INSTANCE, type HostId, type Identity, type InstanceId } from '../identity.ts'
+import { readInternalAddress } from '../internal-address.ts'
+import { NO_MEMBER, SELF, type MemberIndex, type MemberTable } from '../table/members.ts'
+import type { Outbox } from '../outbox.ts'
+import { isBanned, isGone } from '../precedence.ts'
+import type { SeedView } from '../view.ts'
 
 /** Further seeds are ignored. */
 const MAX_SEEDS = 64

@@ -3,10 +3,10 @@
  * Under churn they may never be, so it also suffices that each live member in the other's
  * anti-entropy digests has been admitted with its metadata, or has proved unreachable.
  */
-import type { InstanceId } from '../identity.js'
-import { isPresentStateVersion, NO_MEMBER, SELF, type MemberTable } from '../table/members.js'
-import type { UnverifiedMembers } from '../table/unverified-members.js'
-import type { MemberDigest, Message } from '../wire/message.js'
+import type { InstanceId } from '../identity.ts'
+import { isPresentStateVersion, NO_MEMBER, SELF, type MemberTable } from '../table/members.ts'
+import type { UnverifiedMembers } from '../table/unverified-members.ts'
+import type { MemberDigest, Message } from '../wire/message.ts'
 
 /** One frame holds about 3,000 digests, so a longer list than this may have been cut short. */
 const LONG_DIGEST_LIST = 2000

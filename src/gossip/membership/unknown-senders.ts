@@ -3,16 +3,16 @@
  * may belong to another cluster with the same name, so they must not introduce any member. An
  * unknown sender is accepted only once a message shows that it meant this node.
  */
-import { BoundedMap } from '../../base/bounded-map.js'
-import type { BaselineSwitches } from '../baseline.js'
-import { NO_INSTANCE, type Identity, type InstanceId } from '../identity.js'
-import { isPresent } from '../precedence.js'
-import type { PendingPings } from '../probes/pending-pings.js'
-import { NO_MEMBER, SELF, type MemberTable } from '../table/members.js'
-import type { MissingMembers } from '../table/missing-members.js'
-import type { Rumor } from '../wire/member-update.js'
-import type { Message } from '../wire/message.js'
-import type { SeedList } from './seeds.js'
+import { BoundedMap } from '../../base/bounded-map.ts'
+import type { BaselineSwitches } from '../baseline.ts'
+import { NO_INSTANCE, type Identity, type InstanceId } from '../identity.ts'
+import { isPresent } from '../precedence.ts'
+import type { PendingPings } from '../probes/pending-pings.ts'
+import { NO_MEMBER, SELF, type MemberTable } from '../table/members.ts'
+import type { MissingMembers } from '../table/missing-members.ts'
+import type { Rumor } from '../wire/member-update.ts'
+import type { Message } from '../wire/message.ts'
+import type { SeedList } from './seeds.ts'
 
 /** A sender is normally admitted one round trip later, and is then no longer looked up here. */
 const MAX_ACCEPTED_SENDERS = 256

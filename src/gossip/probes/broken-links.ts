@@ -9,14 +9,14 @@
  * Each node publishes its broken links as metadata. From that, any node can report the partition
  * and find the members that reach both ends of a link.
  */
-import { decodePrefix, encodeToBytes, list, u48 } from '../../base/codec.js'
-import { NEVER, type Millis } from '../../base/machine.js'
-import { BROKEN_LINKS_METADATA_KEY } from '../../base/metadata-keys.js'
-import type { BaselineSwitches } from '../baseline.js'
-import type { NodeMetadata } from '../dissemination/node-metadata.js'
-import type { HostId, InstanceId } from '../identity.js'
-import { NO_MEMBER, SELF, type MemberIndex, type MemberTable } from '../table/members.js'
-import { findMetadataEntry } from '../wire/metadata-set.js'
+import { decodePrefix, encodeToBytes, list, u48 } from '../../base/codec.ts'
+import { NEVER, type Millis } from '../../base/machine.ts'
+import { BROKEN_LINKS_METADATA_KEY } from '../../base/metadata-keys.ts'
+import type { BaselineSwitches } from '../baseline.ts'
+import type { NodeMetadata } from '../dissemination/node-metadata.ts'
+import type { HostId, InstanceId } from '../identity.ts'
+import { NO_MEMBER, SELF, type MemberIndex, type MemberTable } from '../table/members.ts'
+import { findMetadataEntry } from '../wire/metadata-set.ts'
 
 /** Further links are not tracked, which bounds the metadata and the additional probes. */
 export const MAX_BROKEN_LINKS = 128

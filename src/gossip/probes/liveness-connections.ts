@@ -8,9 +8,9 @@ import {
   NEVER,
   type Address,
   type Millis,
-} from '../../base/machine.js'
-import type { InstanceId } from '../identity.js'
-import { NO_MEMBER, type MemberTable, type MemberIndex } from '../table/members.js'
+} from '../../base/machine.ts'
+import type { InstanceId } from '../identity.ts'
+import { NO_MEMBER, type MemberTable, type MemberIndex } from '../table/members.ts'
 
 /** Two keepalives fit within the idle timeout of a held stream. */
 const KEEPALIVE_INTERVAL_MS: Millis = 0.4 * HELD_STREAM_IDLE_TIMEOUT_MS

@@ -2,8 +2,8 @@
  * Estimates whether this node itself is slow or isolated, so that it does not blame healthy members
  * for its own problems.
  */
-import type { Millis } from '../../base/machine.js'
-import type { Outbox } from '../outbox.js'
+import type { Millis } from '../../base/machine.ts'
+import type { Outbox } from '../outbox.ts'
 
 interface HealthSettings {
   /** The maximum score. 0 disables local health awareness. */

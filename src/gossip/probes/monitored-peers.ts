@@ -7,12 +7,12 @@
  * Application hosts could be all the observers of a fixed member, and vanish together. So where there
  * are any, fixed members also monitor their successors on the same rings without those hosts.
  */
-import { at, assertDefined } from '../../base/assert.js'
-import { NEVER, type Millis } from '../../base/machine.js'
-import { scramble, type Random } from '../../base/random.js'
-import { SELF, NO_MEMBER, type MemberTable, type MemberIndex } from '../table/members.js'
-import { PhiAccrual, deviationsForPhi, type PhiSettings } from './phi.js'
-import { NO_INSTANCE, type InstanceId } from '../identity.js'
+import { at, assertDefined } from '../../base/assert.ts'
+import { NEVER, type Millis } from '../../base/machine.ts'
+import { scramble, type Random } from '../../base/random.ts'
+import { SELF, NO_MEMBER, type MemberTable, type MemberIndex } from '../table/members.ts'
+import { PhiAccrual, deviationsForPhi, type PhiSettings } from './phi.ts'
+import { NO_INSTANCE, type InstanceId } from '../identity.ts'
 
 interface MonitorSettings extends PhiSettings {
   /** The number of hash rings, K. */

@@ -11,10 +11,10 @@
  * sign of overload. A refutation is compared with the current gossip interval. Otherwise the slower
  * gossip of an overload would make refutations later, and so increase that overload.
  */
-import { BoundedMap } from '../../base/bounded-map.js'
-import type { Millis } from '../../base/machine.js'
-import { exp } from '../../base/math.js'
-import { SELF, type MemberIndex, type MemberTable } from '../table/members.js'
+import { BoundedMap } from '../../base/bounded-map.ts'
+import type { Millis } from '../../base/machine.ts'
+import { exp } from '../../base/math.ts'
+import { SELF, type MemberIndex, type MemberTable } from '../table/members.ts'
 
 interface OverloadSettings {
   /** An ack is late if it exceeds the member's level by more than this. */

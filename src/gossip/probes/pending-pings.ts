@@ -7,13 +7,13 @@
  * ack. A late ack proves that the member is alive and yields a round-trip sample. Without late
  * samples the adaptive timeouts could never grow.
  */
-import { assert } from '../../base/assert.js'
-import { BoundedMap } from '../../base/bounded-map.js'
-import { NEVER, type Address, type Millis } from '../../base/machine.js'
-import type { Random } from '../../base/random.js'
-import type { MemberUpdate } from '../wire/member-update.js'
-import type { Identity, Incarnation, InstanceId } from '../identity.js'
-import type { MemberIndex } from '../table/members.js'
+import { assert } from '../../base/assert.ts'
+import { BoundedMap } from '../../base/bounded-map.ts'
+import { NEVER, type Address, type Millis } from '../../base/machine.ts'
+import type { Random } from '../../base/random.ts'
+import type { MemberUpdate } from '../wire/member-update.ts'
+import type { Identity, Incarnation, InstanceId } from '../identity.ts'
+import type { MemberIndex } from '../table/members.ts'
 
 /** At this limit, no more pings are sent until some are acked or time out. */
 const MAX_PENDING_PINGS = 1024

@@ -7,9 +7,9 @@
  * This decides only when a heartbeat or an ack is overdue, which can start a suspicion. The phi that
  * marks a member down, and that operators see, is in `detector/suspicions.ts`.
  */
-import { assert } from '../../base/assert.js'
-import type { Millis } from '../../base/machine.js'
-import { exp, ln } from '../../base/math.js'
+import { assert } from '../../base/assert.ts'
+import type { Millis } from '../../base/machine.ts'
+import { exp, ln } from '../../base/math.ts'
 
 export const LN10 = 2.302585092994046
 

@@ -3,8 +3,8 @@
  * order, and a new member gets a random position in the rest of the cycle. Every member is
  * therefore probed within 2N - 1 periods.
  */
-import type { Random } from '../../base/random.js'
-import { SELF, type MemberTable, type MemberIndex } from '../table/members.js'
+import type { Random } from '../../base/random.ts'
+import { SELF, type MemberTable, type MemberIndex } from '../table/members.ts'
 
 export class ProbeOrder {
   private readonly members: MemberTable

@@ -3,10 +3,10 @@
  * overdue when the phi of its delay, given these estimates, reaches the threshold. Relays are asked
  * after `maxProbeTimeout` at the latest, but a probe does not fail before its ack is overdue.
  */
-import type { MemberLifetime } from '../../base/member-lifetime.js'
-import type { Millis } from '../../base/machine.js'
-import { deviationsForPhi, computePhi } from './phi.js'
-import type { MemberIndex } from '../table/members.js'
+import type { MemberLifetime } from '../../base/member-lifetime.ts'
+import type { Millis } from '../../base/machine.ts'
+import { deviationsForPhi, computePhi } from './phi.ts'
+import type { MemberIndex } from '../table/members.ts'
 
 interface RoundTripSettings {
   /** The lower limit of the probe timeout. */

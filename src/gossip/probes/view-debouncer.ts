@@ -5,12 +5,12 @@
  * well at this probe rate and needs no packets. For example, five members marked down within two
  * seconds produce one `cut.detected` event.
  */
-import { NEVER, type Address, type Millis } from '../../base/machine.js'
-import { scramble } from '../../base/random.js'
-import type { HostId, Identity } from '../identity.js'
-import { NO_MEMBER, type MemberTable } from '../table/members.js'
-import type { Outbox } from '../outbox.js'
-import type { MemberState } from '../precedence.js'
+import { NEVER, type Address, type Millis } from '../../base/machine.ts'
+import { scramble } from '../../base/random.ts'
+import type { HostId, Identity } from '../identity.ts'
+import { NO_MEMBER, type MemberTable } from '../table/members.ts'
+import type { Outbox } from '../outbox.ts'
+import type { MemberState } from '../precedence.ts'
 
 interface DebounceSettings {
   /**

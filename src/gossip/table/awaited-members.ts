@@ -5,10 +5,10 @@
  * the hosts boot at different times, so both waits last for as long as members keep appearing, up to
  * a limit.
  */
-import { NEVER, type Millis } from '../../base/machine.js'
-import type { HostId, Identity } from '../identity.js'
-import type { PeerSearchView } from '../view.js'
-import { isExpectedBack } from '../role.js'
+import { NEVER, type Millis } from '../../base/machine.ts'
+import type { HostId, Identity } from '../identity.ts'
+import type { PeerSearchView } from '../view.ts'
+import { isExpectedBack } from '../role.ts'
 
 /** The search ends once no further agent has appeared for this long. */
 export const PEER_SEARCH_MS: Millis = 5000

@@ -3,14 +3,14 @@
  * pings. Any node can therefore report a skewed clock, and a node whose own clock is skewed uses
  * the median instead. An application host only follows: its own clock has no vote, even locally.
  */
-import type { Address, Millis } from '../../base/machine.js'
-import { MIN_VALID_WALL_TIME_MS, type WallTime } from './wall-time.js'
-import type { HostId, Identity } from '../identity.js'
-import type { Message } from '../wire/message.js'
-import type { Outbox } from '../outbox.js'
-import { NO_MEMBER, type MemberTable } from '../table/members.js'
-import type { ClockView } from '../view.js'
-import { isReliedOn } from '../role.js'
+import type { Address, Millis } from '../../base/machine.ts'
+import { MIN_VALID_WALL_TIME_MS, type WallTime } from './wall-time.ts'
+import type { HostId, Identity } from '../identity.ts'
+import type { Message } from '../wire/message.ts'
+import type { Outbox } from '../outbox.ts'
+import { NO_MEMBER, type MemberTable } from '../table/members.ts'
+import type { ClockView } from '../view.ts'
+import { isReliedOn } from '../role.ts'
 
 /**
  * Clocks further apart than this count as skewed. A message may be queued for seconds, whereas NTP

@@ -1,9 +1,9 @@
 /** A short per-member history of reports and state changes, which `murmur explain` prints. */
-import { BoundedMap } from '../../base/bounded-map.js'
-import type { Millis } from '../../base/machine.js'
-import type { HostId } from '../identity.js'
-import type { Evidence } from '../view.js'
-import type { WallTime } from './wall-time.js'
+import { BoundedMap } from '../../base/bounded-map.ts'
+import type { Millis } from '../../base/machine.ts'
+import type { HostId } from '../identity.ts'
+import type { Evidence } from '../view.ts'
+import type { WallTime } from './wall-time.ts'
 
 /** The limit per member. The oldest entry is dropped first. */
 export const MAX_EVIDENCE_ENTRIES = 32

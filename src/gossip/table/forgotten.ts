@@ -6,9 +6,9 @@
  * - It replaces only `down`, and is neither gossiped nor sent to a peer that lists the member as present.
  * - Any message from the member ends it, so the member keeps its generation and its locks.
  */
-import type { Incarnation } from '../identity.js'
-import type { MemberState } from '../precedence.js'
-import { WIRE_NUMBER_LIMIT } from '../wire/member-update.js'
+import type { Incarnation } from '../identity.ts'
+import type { MemberState } from '../precedence.ts'
+import { WIRE_NUMBER_LIMIT } from '../wire/member-update.ts'
 
 /**
  * Marks such a tombstone in messages and on disk. No member reaches this incarnation.

@@ -3,11 +3,11 @@
  * wall clock, so one far in the future indicates a wrong clock or corruption. Peers reject it, and
  * a node that finds its own generation implausible starts a new one from the corrected time.
  */
-import type { StoredMember } from './persisted-state.js'
-import type { Identity } from '../identity.js'
-import { SELF, type MemberTable } from './members.js'
-import { MIN_VALID_WALL_TIME_MS } from './wall-time.js'
-import { isGone } from '../precedence.js'
+import type { StoredMember } from './persisted-state.ts'
+import type { Identity } from '../identity.ts'
+import { SELF, type MemberTable } from './members.ts'
+import { MIN_VALID_WALL_TIME_MS } from './wall-time.ts'
+import { isGone } from '../precedence.ts'
 
 type HasGeneration = Pick<Identity, 'generation'>
 

@@ -2,10 +2,10 @@
  * Compact storage for the member table, in copy-on-write pages. An entry takes about 60 bytes,
  * because the simulator holds up to 10^8 of them and shares identical pages.
  */
-import { assertDefined } from '../../base/assert.js'
-import { NO_METADATA, type MetadataSet } from '../wire/metadata-set.js'
-import type { Identity } from '../identity.js'
-import { CopyOnWritePages } from './pages.js'
+import { assertDefined } from '../../base/assert.ts'
+import { NO_METADATA, type MetadataSet } from '../wire/metadata-set.ts'
+import type { Identity } from '../identity.ts'
+import { CopyOnWritePages } from './pages.ts'
 
 /** Pages are small because the first write to a shared page copies it. */
 const PAGE_SHIFT = 6

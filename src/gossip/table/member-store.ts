@@ -7,13 +7,13 @@
  * So changes other than tombstones are written in batches. Losing the last batch in a crash is like
  * having missed those rumors.
  */
-import { assert } from '../../base/assert.js'
-import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
-import { GOSSIP_STORAGE_KEYS, encodeStoredMember } from './persisted-state.js'
-import type { HostId } from '../identity.js'
-import type { KnownMember } from './members.js'
-import type { Outbox } from '../outbox.js'
-import { isGone, isPresent } from '../precedence.js'
+import { assert } from '../../base/assert.ts'
+import { NEVER, type Millis, type Ticket } from '../../base/machine.ts'
+import { GOSSIP_STORAGE_KEYS, encodeStoredMember } from './persisted-state.ts'
+import type { HostId } from '../identity.ts'
+import type { KnownMember } from './members.ts'
+import type { Outbox } from '../outbox.ts'
+import { isGone, isPresent } from '../precedence.ts'
 
 /**
  * Delay before retrying a failed write. It doubles with each consecutive failure, up to the

@@ -4,11 +4,11 @@
  * network outage can reform without seeds. No tombstone is dropped while any member is missing,
  * because that member may still consider the departed node alive.
  */
-import { BoundedMap } from '../../base/bounded-map.js'
-import type { HostId, Identity, Incarnation } from '../identity.js'
-import { isExpectedBack } from '../role.js'
-import { NO_MEMBER, type MemberTable } from './members.js'
-import type { UnverifiedMember } from './unverified-members.js'
+import { BoundedMap } from '../../base/bounded-map.ts'
+import type { HostId, Identity, Incarnation } from '../identity.ts'
+import { isExpectedBack } from '../role.ts'
+import { NO_MEMBER, type MemberTable } from './members.ts'
+import type { UnverifiedMember } from './unverified-members.ts'
 
 /** At this size, members known only from rumors are ignored until they are gossiped again. */
 const MAX_RUMORED_MEMBERS = 4096

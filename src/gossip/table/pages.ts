@@ -2,7 +2,7 @@
  * A copy-on-write list of pages. Several lists share a page until one of them writes to it, so data
  * that is identical across 10,000 simulated nodes is stored once.
  */
-import { assertDefined } from '../../base/assert.js'
+import { assertDefined } from '../../base/assert.ts'
 
 export abstract class CopyOnWritePages<P> {
   /** Bounded by the data that the subclass stores. */

@@ -6,9 +6,9 @@
  *
  * A leave is announced as a tombstone that has already expired, so that no node keeps it for long.
  */
-import { NEVER, type Millis } from '../../base/machine.js'
-import { protocolSettings } from '../protocol-settings.js'
-import { SELF, type MemberIndex, type MemberTable } from './members.js'
+import { NEVER, type Millis } from '../../base/machine.ts'
+import { protocolSettings } from '../protocol-settings.ts'
+import { SELF, type MemberIndex, type MemberTable } from './members.ts'
 
 /** Also the longest partition that gossip-only members heal without a seed. */
 const MAX_RETENTION_MS: Millis = 300_000

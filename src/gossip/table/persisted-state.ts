@@ -2,12 +2,12 @@
  * The on-disk format of gossip state: the node's identity and generation, its known members, and
  * tombstones.
  */
-import { Reader, Writer } from '../../base/bytes.js'
-import { isHostId, type HostId } from '../identity.js'
-import { readIdentity, readBoundedNumber, writeIdentity } from '../wire/member-update.js'
-import type { KnownMember } from './members.js'
-import { getStateCode, MEMBER_STATES, type MemberState } from '../precedence.js'
-import type { Identity } from '../identity.js'
+import { Reader, Writer } from '../../base/bytes.ts'
+import { isHostId, type HostId } from '../identity.ts'
+import { readIdentity, readBoundedNumber, writeIdentity } from '../wire/member-update.ts'
+import type { KnownMember } from './members.ts'
+import { getStateCode, MEMBER_STATES, type MemberState } from '../precedence.ts'
+import type { Identity } from '../identity.ts'
 
 /** Increment this if older versions can no longer read the stored data. */
 const STORAGE_FORMAT = 1

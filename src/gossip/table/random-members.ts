@@ -1,7 +1,7 @@
 /** Draws random members from the member table, as targets for gossip and as relays. */
-import { NEVER, type Millis } from '../../base/machine.js'
-import type { Random } from '../../base/random.js'
-import { type MemberIndex, SELF, type MemberTable } from './members.js'
+import { NEVER, type Millis } from '../../base/machine.ts'
+import type { Random } from '../../base/random.ts'
+import { type MemberIndex, SELF, type MemberTable } from './members.ts'
 
 /**
  * Random draws per requested member. If half of the entries are alive, picking one fails 1 time in

@@ -3,9 +3,9 @@
  * they started with a wrong clock. Each is reported to operators until it returns with a plausible
  * generation or stops sending.
  */
-import type { Millis } from '../../base/machine.js'
-import type { HostId, Identity } from '../identity.js'
-import { CLOCK_SAMPLE_TTL_MS } from './cluster-clock.js'
+import type { Millis } from '../../base/machine.ts'
+import type { HostId, Identity } from '../identity.ts'
+import { CLOCK_SAMPLE_TTL_MS } from './cluster-clock.ts'
 
 /** Further members are rejected without being reported. */
 const MAX_REJECTED_MEMBERS = 64

@@ -3,8 +3,8 @@
  * addressing with linear probing. A slot stores the member index and the tag's low 32 bits; the
  * full tag is read from the member table.
  */
-import { assert } from '../../base/assert.js'
-import { CopyOnWritePages } from './pages.js'
+import { assert } from '../../base/assert.ts'
+import { CopyOnWritePages } from './pages.ts'
 
 /**
  * Provides a member's instance ID and host tag, or 0 for a free index. Neither may change while the

@@ -10,13 +10,13 @@
  * No tombstone waits for a forgotten member, which may yet return and list the departed one. So the
  * generations of the last dropped tombstones stay in memory, and gossip does not bring them back.
  */
-import { BoundedMap } from '../../base/bounded-map.js'
-import { NEVER, type Millis } from '../../base/machine.js'
-import type { HostId, Identity } from '../identity.js'
-import type { MemberStore } from './member-store.js'
-import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from './members.js'
-import type { MissingMembers } from './missing-members.js'
-import { isGone } from '../precedence.js'
+import { BoundedMap } from '../../base/bounded-map.ts'
+import { NEVER, type Millis } from '../../base/machine.ts'
+import type { HostId, Identity } from '../identity.ts'
+import type { MemberStore } from './member-store.ts'
+import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from './members.ts'
+import type { MissingMembers } from './missing-members.ts'
+import { isGone } from '../precedence.ts'
 
 /** How many times the tombstones are scanned during one minimum tombstone age. */
 const SCANS_PER_MIN_AGE = 60

@@ -6,9 +6,9 @@
  * flight are limited by a window that shrinks when replies are slow. A slow node would
  * otherwise queue so many replies that it answers probes late, and is suspected.
  */
-import { NEVER, type Millis } from '../../base/machine.js'
-import type { Random } from '../../base/random.js'
-import type { Identity, Incarnation, InstanceId } from '../identity.js'
+import { NEVER, type Millis } from '../../base/machine.ts'
+import type { Random } from '../../base/random.ts'
+import type { Identity, Incarnation, InstanceId } from '../identity.ts'
 
 /**
  * The default of `maxMembers`, so that a new node downloads the table only once. Further members are

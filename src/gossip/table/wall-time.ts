@@ -1,5 +1,5 @@
 /** Derives this node's wall clock time from its monotonic clock. */
-import type { Millis, MonotonicMillis, WallMillis } from '../../base/machine.js'
+import type { Millis, MonotonicMillis, WallMillis } from '../../base/machine.ts'
 
 /**
  * In epoch milliseconds. No cluster is older than this, so a clock that shows an earlier time was

@@ -5,9 +5,9 @@
  * the first ring that it sees through its seeds. It may switch after that ring has been silent for
  * a while, since the members may have moved to another one.
  */
-import type { Millis } from '../../base/machine.js'
-import type { Message } from './message.js'
-import { fnv1a } from './codec.js'
+import type { Millis } from '../../base/machine.ts'
+import type { Message } from './message.ts'
+import { fnv1a } from './codec.ts'
 
 /**
  * A cluster fingerprint has the name's hash in its upper 16 bits and the ring ID's hash in its

@@ -3,17 +3,17 @@
  * table hash), a fixed body for each kind, and optional sections. Decoding never throws; malformed
  * input yields a failure value. Unknown sections are skipped, so later versions can add more.
  */
-import { readAddress, writeAddress } from '../../base/address.js'
-import { assert } from '../../base/assert.js'
-import { Reader, type Writer } from '../../base/bytes.js'
+import { readAddress, writeAddress } from '../../base/address.ts'
+import { assert } from '../../base/assert.ts'
+import { Reader, type Writer } from '../../base/bytes.ts'
 import {
   WIRE_NUMBER_LIMIT,
   readBoundedNumber,
   readRumor,
   type IdentityLookup,
   type Rumor,
-} from './member-update.js'
-import { MAX_NAME_BYTES, type InstanceId } from '../identity.js'
+} from './member-update.ts'
+import { MAX_NAME_BYTES, type InstanceId } from '../identity.ts'
 import type {
   MessageBody,
   DecodeFailure,
@@ -22,7 +22,7 @@ import type {
   MemberDigest,
   MemberDigestSection,
   FetchRequest,
-} from './message.js'
+} from './message.ts'
 
 /** The version that is written. This version and the previous one are accepted. */
 export const WIRE_VERSION = 1

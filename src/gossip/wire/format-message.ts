@@ -2,10 +2,10 @@
  * Formats a gossip message as text for traces and golden scripts, with node names in place of
  * instance IDs.
  */
-import type { MemberUpdate, MemberIntroduction, Rumor } from './member-update.js'
-import { NO_INSTANCE, type HostId, type InstanceId } from '../identity.js'
-import type { MessageBody, Message, MemberDigestSection, FetchRequest } from './message.js'
-import { isGone } from '../precedence.js'
+import type { MemberUpdate, MemberIntroduction, Rumor } from './member-update.ts'
+import { NO_INSTANCE, type HostId, type InstanceId } from '../identity.ts'
+import type { MessageBody, Message, MemberDigestSection, FetchRequest } from './message.ts'
+import { isGone } from '../precedence.ts'
 
 /** Maps numeric wire values to readable labels. */
 export interface MessageLabels {

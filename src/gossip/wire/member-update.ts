@@ -3,11 +3,11 @@
  * accuser), an introduction with a member's full identity, a metadata entry, and a metadata version
  * notice.
  */
-import { at } from '../../base/assert.js'
-import { readAddress, writeAddress } from '../../base/address.js'
-import { Writer, type Reader } from '../../base/bytes.js'
-import { toSharedKey } from '../../base/metadata-keys.js'
-import { fromReleasedPhi, toReleasedPhi, type Accusation } from '../accusation.js'
+import { at } from '../../base/assert.ts'
+import { readAddress, writeAddress } from '../../base/address.ts'
+import { Writer, type Reader } from '../../base/bytes.ts'
+import { toSharedKey } from '../../base/metadata-keys.ts'
+import { fromReleasedPhi, toReleasedPhi, type Accusation } from '../accusation.ts'
 import {
   hostIdFromWords,
   hostIdWords,
@@ -17,9 +17,9 @@ import {
   type Identity,
   type Incarnation,
   type InstanceId,
-} from '../identity.js'
-import { DecodeCache } from './decode-cache.js'
-import { getStateCode, isGone, MEMBER_STATES, type MemberState } from '../precedence.js'
+} from '../identity.ts'
+import { DecodeCache } from './decode-cache.ts'
+import { getStateCode, isGone, MEMBER_STATES, type MemberState } from '../precedence.ts'
 
 /**
  * Exclusive upper bound for incarnations, generations and versions. Larger values are rejected as

@@ -12,9 +12,9 @@
  * An instance is one run of a node, identified by a hash of host ID and generation. An introduction
  * carries its full identity (see `member-update.ts`).
  */
-import type { Address, Millis } from '../../base/machine.js'
-import type { Rumor } from './member-update.js'
-import type { Incarnation, Identity, InstanceId } from '../identity.js'
+import type { Address, Millis } from '../../base/machine.ts'
+import type { Rumor } from './member-update.ts'
+import type { Incarnation, Identity, InstanceId } from '../identity.ts'
 
 export type MessageBody =
   /** The target is an instance ID, a host tag for any generation, or `NO_INSTANCE` for any node. */

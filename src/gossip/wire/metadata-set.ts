@@ -3,9 +3,9 @@
  * version that last set it. Versions missing between two entries were overwritten, so they are not
  * gaps (Scuttlebutt; van Renesse et al., LADIS 2008).
  */
-import { utf8Length } from '../../base/utf8.js'
-import type { MetadataUpdate } from './member-update.js'
-import type { InstanceId } from '../identity.js'
+import { utf8Length } from '../../base/utf8.ts'
+import type { MetadataUpdate } from './member-update.ts'
+import type { InstanceId } from '../identity.ts'
 
 export interface MetadataEntry {
   readonly key: string

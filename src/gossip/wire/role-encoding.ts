@@ -1,5 +1,5 @@
 /** How an identity carries its node's role: without tokens, the digest of the tokens names it. */
-import type { MemberRole } from '../role.js'
+import type { MemberRole } from '../role.ts'
 
 export interface TokenFields {
   readonly tokenCount: number

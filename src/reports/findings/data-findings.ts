@@ -1,16 +1,16 @@
 /** Findings about replicas, repair and disks. */
-import { formatCount } from '../../base/quantity.js'
-import { formatList } from '../../base/format-list.js'
-import { command, msg, remoteCommand } from '../../base/message.js'
-import { describeStoreKind } from '../../cluster/changes/wire/streaming-metadata.js'
+import { formatCount } from '../../base/quantity.ts'
+import { formatList } from '../../base/format-list.ts'
+import { command, msg, remoteCommand } from '../../base/message.ts'
+import { describeStoreKind } from '../../cluster/changes/wire/streaming-metadata.ts'
 import {
   defineFinding,
   formatDuration,
   withVerb,
   withoutFullStop,
   type NodeEvidence,
-} from './definition.js'
-import { describeDownStores } from './store-findings.js'
+} from './definition.ts'
+import { describeDownStores } from './store-findings.ts'
 
 const TEST_DISK = 'Test the disk, including whether it keeps writes that it has reported as synced'
 

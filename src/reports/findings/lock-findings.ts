@@ -1,7 +1,7 @@
 /** Findings about locks, and about Patroni, whose keys the lock voters store. */
-import type { WallMillis } from '../../base/machine.js'
-import { formatList } from '../../base/format-list.js'
-import { defineFinding } from './definition.js'
+import type { WallMillis } from '../../base/machine.ts'
+import { formatList } from '../../base/format-list.ts'
+import { defineFinding } from './definition.ts'
 
 /** `12:00:00`, in UTC. @param time epoch milliseconds */
 function formatTimeOfDay(time: WallMillis): string {

@@ -1,12 +1,12 @@
 /** Findings about connectivity between agents. */
-import { SAFE_STOP_COMMAND } from '../../base/advice.js'
-import { formatCount } from '../../base/quantity.js'
-import { splitAddress } from '../../base/address.js'
-import { formatList } from '../../base/format-list.js'
-import type { Address } from '../../base/machine.js'
-import { command, msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
-import type { HostId } from '../../gossip/identity.js'
-import { defineFinding, EXAMPLE_HOST_ID, type NodeEvidence } from './definition.js'
+import { SAFE_STOP_COMMAND } from '../../base/advice.ts'
+import { formatCount } from '../../base/quantity.ts'
+import { splitAddress } from '../../base/address.ts'
+import { formatList } from '../../base/format-list.ts'
+import type { Address } from '../../base/machine.ts'
+import { command, msg, remoteCommand, setting, type MessageText } from '../../base/message.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import { defineFinding, EXAMPLE_HOST_ID, type NodeEvidence } from './definition.ts'
 
 function parsePort(address: Address): number {
   return splitAddress(address)?.port ?? 0

@@ -1,11 +1,11 @@
 /** Findings about single nodes: liveness, membership, clocks, settings and services. */
-import { formatList } from '../../base/format-list.js'
-import { command, msg, remoteCommand, setting } from '../../base/message.js'
-import { formatCount } from '../../base/quantity.js'
-import type { HostId } from '../../gossip/identity.js'
-import type { BannedNode } from '../../cluster/record/record.js'
-import { describeBan } from '../../cluster/recovery-advice.js'
-import type { Instability } from '../stability.js'
+import { formatList } from '../../base/format-list.ts'
+import { command, msg, remoteCommand, setting } from '../../base/message.ts'
+import { formatCount } from '../../base/quantity.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import type { BannedNode } from '../../cluster/record/record.ts'
+import { describeBan } from '../../cluster/recovery-advice.ts'
+import type { Instability } from '../stability.ts'
 import {
   defineFinding,
   EXAMPLE_HOST_ID,
@@ -13,7 +13,7 @@ import {
   shortId,
   withVerb,
   type NodeEvidence,
-} from './definition.js'
+} from './definition.ts'
 
 const HOUR_MS = 3_600_000
 

@@ -1,10 +1,10 @@
 /** Findings about encryption, certificates and access to the API. */
-import { formatList } from '../../base/format-list.js'
-import type { Address } from '../../base/machine.js'
-import { msg, remoteCommand, setting, command } from '../../base/message.js'
-import { shellQuote } from '../../base/shell-quote.js'
-import { defineFinding, withoutFullStop, withVerb, type NodeEvidence } from './definition.js'
-import { CHECK_FOR_LONE_RING, COMPARE_KEYRINGS } from './network-findings.js'
+import { formatList } from '../../base/format-list.ts'
+import type { Address } from '../../base/machine.ts'
+import { msg, remoteCommand, setting, command } from '../../base/message.ts'
+import { shellQuote } from '../../base/shell-quote.ts'
+import { defineFinding, withoutFullStop, withVerb, type NodeEvidence } from './definition.ts'
+import { CHECK_FOR_LONE_RING, COMPARE_KEYRINGS } from './network-findings.ts'
 
 /** A new key would cut the agent off from all others. */
 const COPY_KEYRING_ADVICE = 'Copy the keyring file from another host. Do not generate a new key.'

@@ -1,10 +1,10 @@
 /** Findings about external stores, and about the keyspaces that any store keeps. */
-import { manualStep, waitStep, type AdvisedStep } from '../../base/advice.js'
-import { formatList } from '../../base/format-list.js'
-import { command, msg } from '../../base/message.js'
-import { DROPPED_KEYSPACES_SETTING } from '../../cluster/cluster-settings.js'
-import { defineFinding, withVerb, type NodeEvidence } from './definition.js'
-import { compareNatural } from '../../base/natural-order.js'
+import { manualStep, waitStep, type AdvisedStep } from '../../base/advice.ts'
+import { formatList } from '../../base/format-list.ts'
+import { command, msg } from '../../base/message.ts'
+import { DROPPED_KEYSPACES_SETTING } from '../../cluster/cluster-settings.ts'
+import { defineFinding, withVerb, type NodeEvidence } from './definition.ts'
+import { compareNatural } from '../../base/natural-order.ts'
 
 /** `the store of n1 is down`, `the stores of n1 and n2 are down`. */
 export function describeDownStores(nodes: readonly string[]): string {

@@ -3,8 +3,8 @@ import { afterEach, expect, test } from '@jest/globals'
 import { once } from 'node:events'
 import { createServer, get, type RequestListener, type ServerResponse } from 'node:http'
 import { connect, type AddressInfo, type Socket } from 'node:net'
-import { ConnectionGate } from '../../../src/agent/api/connection-gate.js'
-import { until } from '../../harness/until.js'
+import { ConnectionGate } from '../../../src/agent/api/connection-gate.ts'
+import { until } from '../../harness/until.ts'
 
 const cleanups: (() => unknown)[] = []
 

@@ -1,11 +1,11 @@
 /** Tests what the commands and the log show of the detector's cluster-wide settings. */
 import { expect, test } from '@jest/globals'
-import { silentLog } from '../../../src/agent/events/log.js'
-import { runCli } from '../../../src/cli/run.js'
-import type { Agent } from '../../../src/compose/agent.js'
-import { FakeContext } from '../../cli/fake-context.js'
-import { until } from '../../harness/until.js'
-import { setUpAgentFixture } from '../agent-fixture.js'
+import { silentLog } from '../../../src/agent/events/log.ts'
+import { runCli } from '../../../src/cli/run.ts'
+import type { Agent } from '../../../src/compose/agent.ts'
+import { FakeContext } from '../../cli/fake-context.ts'
+import { until } from '../../harness/until.ts'
+import { setUpAgentFixture } from '../agent-fixture.ts'
 
 const { start } = setUpAgentFixture({ api: '127.0.0.1:0', expect: 1, proposerDelay: 100 })
 

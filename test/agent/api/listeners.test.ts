@@ -1,10 +1,10 @@
 /** Tests backpressure on streaming HTTP responses. */
 import { expect, test } from '@jest/globals'
 import { createServer, request, type IncomingMessage, type ServerResponse } from 'node:http'
-import { assertDefined } from '../../../src/base/assert.js'
-import { StreamSet } from '../../../src/agent/api/stream-set.js'
-import { TEST_TIMEOUT_MS, until } from '../../harness/until.js'
-import { createTestScope } from '../test-scope.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { StreamSet } from '../../../src/agent/api/stream-set.ts'
+import { TEST_TIMEOUT_MS, until } from '../../harness/until.ts'
+import { createTestScope } from '../test-scope.ts'
 
 test('a persistent stream stays open, with a bounded buffer, while its client does not read', async () => {
   const beat = 'x'.repeat(1 << 16)

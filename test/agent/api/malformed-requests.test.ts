@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { createServer } from 'node:http'
 import { PassThrough } from 'node:stream'
-import { ConnectionGate } from '../../../src/agent/api/connection-gate.js'
+import { ConnectionGate } from '../../../src/agent/api/connection-gate.ts'
 
 test.each([
   {

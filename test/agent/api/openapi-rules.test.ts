@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import * as v from 'valibot'
-import { createOpenApiDocument } from '../../../src/agent/api/openapi.js'
+import { createOpenApiDocument } from '../../../src/agent/api/openapi.ts'
 
 type Part = Readonly<Record<string, unknown>>
 

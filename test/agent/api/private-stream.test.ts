@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals'
-import { PrivateStream } from '../../../src/agent/api/private-stream.js'
+import { PrivateStream } from '../../../src/agent/api/private-stream.ts'
 
 /** Capital letters are private. */
 function open(isAllowed: boolean) {

@@ -4,14 +4,14 @@ import { get } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
 import { expect, test } from '@jest/globals'
-import { Client } from '../../../src/client/client.js'
-import { getRequiredRole } from '../../../src/client/route-declaration.js'
-import { routes } from '../../../src/client/routes.js'
-import { DISCOVERY_ROUTES } from '../../../src/features/consul/agent/discovery.js'
-import { WITHHELD } from '../../../src/reports/check-output.js'
-import { freePort } from '../../harness/ports.js'
-import { until } from '../../harness/until.js'
-import { setUpAgentFixture } from '../agent-fixture.js'
+import { Client } from '../../../src/client/client.ts'
+import { getRequiredRole } from '../../../src/client/route-declaration.ts'
+import { routes } from '../../../src/client/routes.ts'
+import { DISCOVERY_ROUTES } from '../../../src/features/consul/agent/discovery.ts'
+import { WITHHELD } from '../../../src/reports/check-output.ts'
+import { freePort } from '../../harness/ports.ts'
+import { until } from '../../harness/until.ts'
+import { setUpAgentFixture } from '../agent-fixture.ts'
 
 const testAsRoot = process.platform === 'linux' && process.getuid?.() === 0 ? test : test.skip
 const { start } = setUpAgentFixture({ api: '127.0.0.1:0', expect: 1 })
@@ -186,7 +186,7 @@ testAsRoot('another user can survey the cluster for a simulation', async () => {
     import { FakeContext } from './test/cli/fake-context.ts'
     process.setuid(${NOBODY})
     console.log(JSON.stringify(await surveyCluster(process.argv[1], new FakeContext())))`
-  const args = ['--import', 'tsx', '--input-type=module', '--eval', program, agent.api]
+  const args = ['--input-type=module', '--eval', program, agent.api]
   const { stdout } = await promisify(execFile)(process.execPath, args)
   expect(JSON.parse(stdout)).toMatchObject({ members: [{ isSelf: true }], isTunable: true })
 })

@@ -4,16 +4,16 @@
  */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { createServer, type Server } from 'node:http'
-import { assertDefined } from '../../../src/base/assert.js'
-import { parseWatchPosition, RecordStream } from '../../../src/agent/api/record-stream.js'
-import { Journal } from '../../../src/agent/events/journal.js'
-import { streamText } from '../../../src/client/response-stream.js'
-import { recoverRing } from '../../../src/cluster/changes/recovery/recovery.js'
-import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { applyChanges, bootstrapRing, hostIdFor, withKeyspace } from '../../cluster/fixture.js'
-import { createTestScope } from '../test-scope.js'
-import { TEST_TIMEOUT_MS } from '../../harness/until.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { parseWatchPosition, RecordStream } from '../../../src/agent/api/record-stream.ts'
+import { Journal } from '../../../src/agent/events/journal.ts'
+import { streamText } from '../../../src/client/response-stream.ts'
+import { recoverRing } from '../../../src/cluster/changes/recovery/recovery.ts'
+import type { EncodedRecord } from '../../../src/cluster/record/record-codec.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import { applyChanges, bootstrapRing, hostIdFor, withKeyspace } from '../../cluster/fixture.ts'
+import { createTestScope } from '../test-scope.ts'
+import { TEST_TIMEOUT_MS } from '../../harness/until.ts'
 
 function withNewKeyspace(record: EncodedRecord, name: string): EncodedRecord {
   return applyChanges(record, [

@@ -1,19 +1,19 @@
 /** Counts the work of requests that clients repeat. It must not grow with what they do not show. */
 import { afterEach, describe, expect, jest, test } from '@jest/globals'
-import { openApi } from '../../../src/agent/api/server.js'
-import type { AgentSources } from '../../../src/agent/feature.js'
-import { buildProgram } from '../../../src/cli/program.js'
-import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
-import { Placement } from '../../../src/ring/placement.js'
-import { FakeContext } from '../../cli/fake-context.js'
+import { openApi } from '../../../src/agent/api/server.ts'
+import type { AgentSources } from '../../../src/agent/feature.ts'
+import { buildProgram } from '../../../src/cli/program.ts'
+import type { EncodedRecord } from '../../../src/cluster/record/record-codec.ts'
+import { Placement } from '../../../src/ring/placement.ts'
+import { FakeContext } from '../../cli/fake-context.ts'
 import {
   applyChanges,
   bootstrapRing,
   createJoiningNode,
   withKeyspaces,
-} from '../../cluster/fixture.js'
-import { withFeatures, type FakeSources } from '../fake-sources.js'
-import { createLargeRingSources, createRingSources } from '../large-ring.js'
+} from '../../cluster/fixture.ts'
+import { withFeatures, type FakeSources } from '../fake-sources.ts'
+import { createLargeRingSources, createRingSources } from '../large-ring.ts'
 
 afterEach(() => void jest.restoreAllMocks())
 

@@ -4,15 +4,15 @@ import { IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
 import { setImmediate as turn } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
-import { withBody } from '../../../src/agent/api/body.js'
-import { HttpResponse } from '../../../src/agent/api/http-response.js'
+import { withBody } from '../../../src/agent/api/body.ts'
+import { HttpResponse } from '../../../src/agent/api/http-response.ts'
 import {
   MAX_BODY_BYTES,
   MAX_INCOMPLETE_BYTES,
   MAX_UPLOAD_BYTES,
   UNCOUNTED_BODY_BYTES,
-} from '../../../src/agent/api/upload-memory.js'
-import { Random } from '../../../src/base/random.js'
+} from '../../../src/agent/api/upload-memory.ts'
+import { Random } from '../../../src/base/random.ts'
 
 const BODY = Buffer.alloc(MAX_BODY_BYTES, 'abcdefg')
 const CHUNK_BYTES = 64 * 1024

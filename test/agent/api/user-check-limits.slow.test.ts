@@ -4,9 +4,9 @@ import { once } from 'node:events'
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { createServer } from 'node:net'
-import { logUserCheckLimits } from '../../../src/agent/api/user-check.js'
-import { silentLog, type Log } from '../../../src/agent/events/log.js'
-import { setUpAgentFixture } from '../agent-fixture.js'
+import { logUserCheckLimits } from '../../../src/agent/api/user-check.ts'
+import { silentLog, type Log } from '../../../src/agent/events/log.ts'
+import { setUpAgentFixture } from '../agent-fixture.ts'
 
 const testOnLinux = process.platform === 'linux' ? test : test.skip
 const ALL_USERS = '0 0 4294967295\n'

@@ -10,11 +10,11 @@ import {
   configurationOf,
   loadConfiguration,
   type ConfigurationResult,
-} from '../../../src/agent/configuration/configuration.js'
-import { findMisspelledVariables } from '../../../src/agent/configuration/environment.js'
-import { agentSettings } from '../../../src/agent/configuration/settings.js'
-import { STRICT_VARIABLES } from '../../../src/agent/configuration/strict-variables.js'
-import { getEnvironmentVariable, type Setting } from '../../../src/base/settings.js'
+} from '../../../src/agent/configuration/configuration.ts'
+import { findMisspelledVariables } from '../../../src/agent/configuration/environment.ts'
+import { agentSettings } from '../../../src/agent/configuration/settings.ts'
+import { STRICT_VARIABLES } from '../../../src/agent/configuration/strict-variables.ts'
+import { getEnvironmentVariable, type Setting } from '../../../src/base/settings.ts'
 
 interface ConfigSources {
   readonly flags?: Record<string, unknown>

@@ -3,8 +3,8 @@
  * option.
  */
 import { expect, test } from '@jest/globals'
-import { renderForOrigins, type Origins } from '../../../src/agent/configuration/origins.js'
-import { command, msg, setting } from '../../../src/base/message.js'
+import { renderForOrigins, type Origins } from '../../../src/agent/configuration/origins.ts'
+import { command, msg, setting } from '../../../src/base/message.ts'
 
 const cliOrigins: Origins = { usual: 'flag', of: { kv: { variable: 'MURMUR_KV' } } }
 const libraryOrigins: Origins = { usual: 'program', of: {} }

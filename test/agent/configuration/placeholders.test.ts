@@ -3,12 +3,12 @@ import { expect, test } from '@jest/globals'
 import { existsSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { getExitCode } from '../../../src/agent/process/exit-codes.js'
-import { encodeJoinToken } from '../../../src/agent/keys/join-token.js'
-import { generateKey } from '../../../src/agent/keys/keyring.js'
-import { runCli } from '../../../src/cli/run.js'
-import { FakeContext } from '../../cli/fake-context.js'
-import { setUpAgentFixture } from '../agent-fixture.js'
+import { getExitCode } from '../../../src/agent/process/exit-codes.ts'
+import { encodeJoinToken } from '../../../src/agent/keys/join-token.ts'
+import { generateKey } from '../../../src/agent/keys/keyring.ts'
+import { runCli } from '../../../src/cli/run.ts'
+import { FakeContext } from '../../cli/fake-context.ts'
+import { setUpAgentFixture } from '../agent-fixture.ts'
 
 const { base: folder, start } = setUpAgentFixture({ api: 'off' })
 const REFUSED = ['setting.placeholder']

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, rmdirSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { adviseFreshStart } from '../../../src/agent/configuration/rejoin-advice.js'
+import { adviseFreshStart } from '../../../src/agent/configuration/rejoin-advice.ts'
 
 const testOnLinux = process.platform === 'linux' ? test : test.skip
 

@@ -6,11 +6,11 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { getManagedKeyringPath } from '../../../src/agent/configuration/managed-keyring.js'
-import { adviseRejoin, adviseFreshStart } from '../../../src/agent/configuration/rejoin-advice.js'
-import { checkReplaceSetting } from '../../../src/agent/configuration/replace-setting.js'
-import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import { createFatalError } from '../../../src/agent/process/fatal.js'
+import { getManagedKeyringPath } from '../../../src/agent/configuration/managed-keyring.ts'
+import { adviseRejoin, adviseFreshStart } from '../../../src/agent/configuration/rejoin-advice.ts'
+import { checkReplaceSetting } from '../../../src/agent/configuration/replace-setting.ts'
+import { configurationOf } from '../../../src/agent/configuration/configuration.ts'
+import { createFatalError } from '../../../src/agent/process/fatal.ts'
 
 const UNENCRYPTED = { dataDir: '/data', seeds: [], join: '', keyring: '', new: false }
 const ENCRYPTED = { ...UNENCRYPTED, keyring: getManagedKeyringPath('/data') }

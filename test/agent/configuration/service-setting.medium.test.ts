@@ -4,9 +4,9 @@ import * as fc from 'fast-check'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { readConfigurationFile } from '../../../src/agent/configuration/configuration-file.js'
-import { parseServiceSetting } from '../../../src/agent/configuration/service-setting.js'
-import { configurationOf } from '../../../src/index.js'
+import { readConfigurationFile } from '../../../src/agent/configuration/configuration-file.ts'
+import { parseServiceSetting } from '../../../src/agent/configuration/service-setting.ts'
+import { configurationOf } from '../../../src/index.ts'
 
 function parseServices(service: unknown) {
   const settings: Record<string, unknown> = { service }

@@ -3,12 +3,12 @@ import { expect, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { loadConfiguration } from '../../../src/agent/configuration/configuration.js'
-import { silentLog } from '../../../src/agent/events/log.js'
-import { callAgent, parseApiUrl } from '../../../src/cli/client/api.js'
-import { collectSelfReportedFindings } from '../../../src/reports/findings-metadata.js'
-import { runAgent } from '../../../src/compose/agent.js'
-import { until } from '../../harness/until.js'
+import { loadConfiguration } from '../../../src/agent/configuration/configuration.ts'
+import { silentLog } from '../../../src/agent/events/log.ts'
+import { callAgent, parseApiUrl } from '../../../src/cli/client/api.ts'
+import { collectSelfReportedFindings } from '../../../src/reports/findings-metadata.ts'
+import { runAgent } from '../../../src/compose/agent.ts'
+import { until } from '../../harness/until.ts'
 
 const load = (flags: Record<string, unknown>) =>
   loadConfiguration({ flags, env: {}, readFile: () => Promise.resolve('') })

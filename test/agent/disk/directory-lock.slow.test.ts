@@ -7,12 +7,12 @@ import { mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
-import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
-import { OWNER_DIRECTORY } from '../../../src/agent/disk/level-lock.js'
-import { withFreeDataDirectory } from '../../../src/agent/joining/local-directories.js'
-import { bundleTestProgram } from '../../harness/bundled.js'
-import { tryOpen } from './open-elsewhere.js'
+import { configurationOf } from '../../../src/agent/configuration/configuration.ts'
+import { openDataDirectory } from '../../../src/agent/disk/data-directory.ts'
+import { OWNER_DIRECTORY } from '../../../src/agent/disk/level-lock.ts'
+import { withFreeDataDirectory } from '../../../src/agent/joining/local-directories.ts'
+import { bundleTestProgram } from '../../harness/bundled.ts'
+import { tryOpen } from './open-elsewhere.ts'
 
 const program = await bundleTestProgram('test/agent/disk/open-elsewhere.ts')
 

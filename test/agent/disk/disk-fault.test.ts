@@ -1,7 +1,7 @@
 /** The real cause of a disk error is found from the error and the state of the file system. */
 import { expect, test } from '@jest/globals'
-import { diagnoseDiskFault } from '../../../src/agent/disk/disk-fault.js'
-import type { DiskFault, FileSystemState } from '../../../src/agent/disk/disk-fault.js'
+import { diagnoseDiskFault } from '../../../src/agent/disk/disk-fault.ts'
+import type { DiskFault, FileSystemState } from '../../../src/agent/disk/disk-fault.ts'
 
 const FILE_SYSTEMS = {
   healthy: { isReadOnly: false, freeInodes: 1000, freeBytes: 1e9 },

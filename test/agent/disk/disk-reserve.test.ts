@@ -4,7 +4,7 @@ import { createHook } from 'node:async_hooks'
 import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { DiskReserve } from '../../../src/agent/disk/free-space.js'
+import { DiskReserve } from '../../../src/agent/disk/free-space.ts'
 
 const MIB = 1024 * 1024
 const directory = mkdtempSync(join(tmpdir(), 'murmur-reserve-'))

@@ -5,10 +5,10 @@
 import { cpSync, existsSync, rmSync } from 'node:fs'
 import { constants } from 'node:os'
 import { join } from 'node:path'
-import { StateDatabase } from '../../../src/agent/disk/state-database.js'
-import { ALL_KEYS } from '../../../src/base/storage.js'
-import { LevelStorage } from '../../../src/features/kv/agent/level-storage.js'
-import { readEntries } from '../../features/kv/agent/zeroed-log.js'
+import { StateDatabase } from '../../../src/agent/disk/state-database.ts'
+import { ALL_KEYS } from '../../../src/base/storage.ts'
+import { LevelStorage } from '../../../src/features/kv/agent/level-storage.ts'
+import { readEntries } from '../../features/kv/agent/zeroed-log.ts'
 
 interface Store {
   put(key: string, value: Uint8Array): Promise<void>

@@ -8,9 +8,9 @@ import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { bundleTestProgram } from '../../harness/bundled.js'
-import { soaking } from '../../harness/soak.js'
-import type { failEachCall, Fault, Outcome } from './fail-each-call.js'
+import { bundleTestProgram } from '../../harness/bundled.ts'
+import { soaking } from '../../harness/soak.ts'
+import type { failEachCall, Fault, Outcome } from './fail-each-call.ts'
 
 const program = await bundleTestProgram('test/agent/disk/fail-each-call.ts')
 const base = realpathSync(mkdtempSync(join(tmpdir(), 'murmur-calls-')))

@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { execFileSync } from 'node:child_process'
-import { getFreeBytes } from '../../../src/agent/disk/free-space.js'
+import { getFreeBytes } from '../../../src/agent/disk/free-space.ts'
 
 const MIB = 1024 * 1024
 const noStatCommand = (): Promise<number> => Promise.reject(new Error('stat: not found'))

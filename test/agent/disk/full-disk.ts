@@ -6,8 +6,8 @@ import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { StateDatabase } from '../../../src/agent/disk/state-database.js'
-import { StateStore } from '../../../src/agent/disk/state-store.js'
+import { StateDatabase } from '../../../src/agent/disk/state-database.ts'
+import { StateStore } from '../../../src/agent/disk/state-store.ts'
 
 function limitFileSize(soft: string): void {
   execFileSync('prlimit', ['--pid', String(process.pid), `--fsize=${soft}:`])

@@ -11,8 +11,8 @@ import {
   readLog,
   readLogInParts,
   SECTOR_BYTES,
-} from '../../../src/agent/disk/log-check.js'
-import { assertDefined } from '../../../src/base/assert.js'
+} from '../../../src/agent/disk/log-check.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
 
 const BATCH_BYTES = 20_000
 

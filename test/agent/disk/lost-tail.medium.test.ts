@@ -7,24 +7,24 @@ import { ClassicLevel } from 'classic-level'
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { COMMIT_COUNTER_FILE } from '../../../src/agent/disk/commit-counter.js'
-import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
-import { LOG_BLOCK_BYTES, LOG_HEADER_BYTES, readLog } from '../../../src/agent/disk/log-check.js'
+import { COMMIT_COUNTER_FILE } from '../../../src/agent/disk/commit-counter.ts'
+import { openDataDirectory } from '../../../src/agent/disk/data-directory.ts'
+import { LOG_BLOCK_BYTES, LOG_HEADER_BYTES, readLog } from '../../../src/agent/disk/log-check.ts'
 import {
   StateChecksum,
   StateDatabase,
   STATE_CHECKSUM_KEY,
-} from '../../../src/agent/disk/state-database.js'
-import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.js'
-import { at, assertDefined } from '../../../src/base/assert.js'
-import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
+} from '../../../src/agent/disk/state-database.ts'
+import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.ts'
+import { at, assertDefined } from '../../../src/base/assert.ts'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.ts'
 import {
   GOSSIP_STORAGE_KEYS,
   encodeNodeHeader,
   encodeStoredNumber,
-} from '../../../src/gossip/table/persisted-state.js'
-import { bootstrapRing, hostIdFor } from '../../cluster/fixture.js'
-import { sample } from '../../harness/soak.js'
+} from '../../../src/gossip/table/persisted-state.ts'
+import { bootstrapRing, hostIdFor } from '../../cluster/fixture.ts'
+import { sample } from '../../harness/soak.ts'
 
 const CLUSTER = 'blue'
 const HOST_ID = hostIdFor('n1')

@@ -1,6 +1,6 @@
 /** Opens a data directory from a worker thread or a child process. */
-import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
-import { OperatorError } from '../../../src/agent/failure.js'
+import { openDataDirectory } from '../../../src/agent/disk/data-directory.ts'
+import { OperatorError } from '../../../src/agent/failure.ts'
 
 /** Returns 'opened' or the error code. The directory stays open. */
 export function tryOpen(directory: string): Promise<string> {

@@ -5,11 +5,11 @@ import fs from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { checkStateOwner } from '../../../src/agent/disk/state-owner.js'
-import { openUserDirectory } from '../../../src/agent/disk/user-directory.js'
-import { runCli } from '../../../src/cli/run.js'
-import { FakeContext } from '../../cli/fake-context.js'
-import { setUpAgentFixture } from '../agent-fixture.js'
+import { checkStateOwner } from '../../../src/agent/disk/state-owner.ts'
+import { openUserDirectory } from '../../../src/agent/disk/user-directory.ts'
+import { runCli } from '../../../src/cli/run.ts'
+import { FakeContext } from '../../cli/fake-context.ts'
+import { setUpAgentFixture } from '../agent-fixture.ts'
 
 const NOBODY = 65_534
 const testAsRoot = process.getuid?.() === 0 ? test : test.skip

@@ -16,9 +16,9 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { PREALLOCATED_LOG_BYTES } from '../../../src/agent/disk/log-check.js'
-import { ensureBuilt, freeBasePort, LiveCluster } from '../../harness/live-cluster.js'
-import { until } from '../../harness/until.js'
+import { PREALLOCATED_LOG_BYTES } from '../../../src/agent/disk/log-check.ts'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../../harness/live-cluster.ts'
+import { until } from '../../harness/until.ts'
 
 const NAMES = ['n1', 'n2', 'n3']
 /** Each client writes sequentially. */

@@ -11,12 +11,12 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
-import { StartMarker } from '../../../src/cli/code-cache/start-marker.js'
-import { LevelStorage } from '../../../src/features/kv/agent/level-storage.js'
-import { RecordingFiles } from '../../../src/features/recording/agent/files.js'
-import { MAGIC } from '../../../src/features/recording/agent/segment.js'
-import { tornState, writeTornState } from './torn-state.js'
+import { openDataDirectory } from '../../../src/agent/disk/data-directory.ts'
+import { StartMarker } from '../../../src/cli/code-cache/start-marker.ts'
+import { LevelStorage } from '../../../src/features/kv/agent/level-storage.ts'
+import { RecordingFiles } from '../../../src/features/recording/agent/files.ts'
+import { MAGIC } from '../../../src/features/recording/agent/segment.ts'
+import { tornState, writeTornState } from './torn-state.ts'
 
 /** Lists the files and directories under `directory` whose mode is not 600 or 700. */
 function listNonPrivate(directory: string): string[] {

@@ -6,13 +6,13 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { runAgent, type Agent } from '../../../src/compose/agent.js'
+import { runAgent, type Agent } from '../../../src/compose/agent.ts'
 import {
   configurationOf,
   loadConfiguration,
-} from '../../../src/agent/configuration/configuration.js'
-import { silentLog } from '../../../src/agent/events/log.js'
-import { until } from '../../harness/until.js'
+} from '../../../src/agent/configuration/configuration.ts'
+import { silentLog } from '../../../src/agent/events/log.ts'
+import { until } from '../../harness/until.ts'
 
 let dataDir = ''
 beforeEach(async () => {

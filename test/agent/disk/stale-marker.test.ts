@@ -2,11 +2,11 @@
 import { expect, test } from '@jest/globals'
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
-import { readStaleDiskMarker } from '../../../src/agent/disk/rows-directory.js'
-import { collectSelfReportedFindings } from '../../../src/reports/findings-metadata.js'
-import { until } from '../../harness/until.js'
-import { setUpAgentFixture } from '../agent-fixture.js'
+import { openDataDirectory } from '../../../src/agent/disk/data-directory.ts'
+import { readStaleDiskMarker } from '../../../src/agent/disk/rows-directory.ts'
+import { collectSelfReportedFindings } from '../../../src/reports/findings-metadata.ts'
+import { until } from '../../harness/until.ts'
+import { setUpAgentFixture } from '../agent-fixture.ts'
 
 const { base, start } = setUpAgentFixture({ api: 'off', kv: true, minFreeDisk: 1, expect: 1 })
 const MARKER = 'rows-are-earlier'

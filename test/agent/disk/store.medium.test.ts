@@ -4,13 +4,13 @@
  */
 import { expect, test } from '@jest/globals'
 import { setImmediate as turn } from 'node:timers/promises'
-import { StateChecksum } from '../../../src/agent/disk/state-database.js'
+import { StateChecksum } from '../../../src/agent/disk/state-database.ts'
 import {
   MAX_STATE_BATCH_BYTES,
   StateStore,
   type StateEntry,
-} from '../../../src/agent/disk/state-store.js'
-import { until } from '../../harness/until.js'
+} from '../../../src/agent/disk/state-store.ts'
+import { until } from '../../harness/until.ts'
 
 class FakeDatabase {
   readonly batches: (readonly StateEntry[])[] = []

@@ -2,7 +2,7 @@ import { chmod, mkdir, mkdtemp, rm, stat, symlink, writeFile } from 'node:fs/pro
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { openUserDirectory } from '../../../src/agent/disk/user-directory.js'
+import { openUserDirectory } from '../../../src/agent/disk/user-directory.ts'
 
 const original = { HOME: process.env['HOME'], TMPDIR: process.env['TMPDIR'] }
 let folder: string

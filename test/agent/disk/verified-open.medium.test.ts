@@ -6,22 +6,22 @@ import { rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
-import { writeBatch, type LevelDatabase } from '../../../src/agent/disk/level-binding.js'
-import { LevelFile } from '../../../src/agent/disk/level-file.js'
-import { readSpan } from '../../../src/agent/disk/span-reader.js'
-import { ALL_KEYS } from '../../../src/base/storage.js'
-import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.js'
-import { StateLostError } from '../../../src/agent/disk/state-database.js'
-import { at } from '../../../src/base/assert.js'
-import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
+import { openDataDirectory } from '../../../src/agent/disk/data-directory.ts'
+import { writeBatch, type LevelDatabase } from '../../../src/agent/disk/level-binding.ts'
+import { LevelFile } from '../../../src/agent/disk/level-file.ts'
+import { readSpan } from '../../../src/agent/disk/span-reader.ts'
+import { ALL_KEYS } from '../../../src/base/storage.ts'
+import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.ts'
+import { StateLostError } from '../../../src/agent/disk/state-database.ts'
+import { at } from '../../../src/base/assert.ts'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.ts'
 import {
   GOSSIP_STORAGE_KEYS,
   encodeNodeHeader,
   encodeStoredNumber,
-} from '../../../src/gossip/table/persisted-state.js'
-import { bootstrapRing, hostIdFor } from '../../cluster/fixture.js'
-import { until } from '../../harness/until.js'
+} from '../../../src/gossip/table/persisted-state.ts'
+import { bootstrapRing, hostIdFor } from '../../cluster/fixture.ts'
+import { until } from '../../harness/until.ts'
 
 const WRITE_BUFFER_BYTES = 65_536
 

@@ -2,14 +2,14 @@
  * A child process that writes generations until it is killed, and prints each one once it is
  * durable.
  */
-import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
-import { StateStore } from '../../../src/agent/disk/state-store.js'
-import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.js'
+import { openDataDirectory } from '../../../src/agent/disk/data-directory.ts'
+import { StateStore } from '../../../src/agent/disk/state-store.ts'
+import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.ts'
 import {
   GOSSIP_STORAGE_KEYS,
   encodeNodeHeader,
   encodeStoredNumber,
-} from '../../../src/gossip/table/persisted-state.js'
+} from '../../../src/gossip/table/persisted-state.ts'
 
 export async function writeForever(directory: string, hostId: string): Promise<void> {
   const { database, restored } = await openDataDirectory(directory, 'blue')

@@ -1,7 +1,7 @@
 /** Tests which waits count towards the time for which a snapshot may hold a write up. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
-import { WriteHolds } from '../../../src/agent/disk/write-holds.js'
-import { deferred } from '../../../src/agent/system/deferred.js'
+import { WriteHolds } from '../../../src/agent/disk/write-holds.ts'
+import { deferred } from '../../../src/agent/system/deferred.ts'
 
 let holds: WriteHolds
 

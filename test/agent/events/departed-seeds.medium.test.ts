@@ -1,7 +1,7 @@
 /** Tests when a simulated agent, n4, warns that its seeds have left the ring. */
 import { expect, test } from '@jest/globals'
-import { watchDepartedSeeds } from '../../../src/agent/runtime/departed-seeds.js'
-import { AssembledCluster } from '../assembled-cluster.js'
+import { watchDepartedSeeds } from '../../../src/agent/runtime/departed-seeds.ts'
+import { AssembledCluster } from '../assembled-cluster.ts'
 
 /** @param dnsName the configured seed that resolves to these hosts, instead of their addresses */
 async function formRing(seeds: readonly string[], dnsName?: string) {

@@ -1,10 +1,10 @@
 /** Tests which events of an agent's first member table are logged. */
 import { expect, test } from '@jest/globals'
-import { EventLogger, MAX_LISTED_MEMBERS } from '../../../src/agent/events/event-logger.js'
-import { Journal } from '../../../src/agent/events/journal.js'
-import { createLog, type LoggedLine } from '../../../src/agent/events/log.js'
-import { VirtualTime } from '../../harness/virtual-time.js'
-import { createTestScope } from '../test-scope.js'
+import { EventLogger, MAX_LISTED_MEMBERS } from '../../../src/agent/events/event-logger.ts'
+import { Journal } from '../../../src/agent/events/journal.ts'
+import { createLog, type LoggedLine } from '../../../src/agent/events/log.ts'
+import { VirtualTime } from '../../harness/virtual-time.ts'
+import { createTestScope } from '../test-scope.ts'
 
 function createLogger({ isDebug = false } = {}) {
   const time = new VirtualTime()

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { formatIsoTime } from '../../../src/agent/events/iso-time.js'
+import { formatIsoTime } from '../../../src/agent/events/iso-time.ts'
 
 test('formatIsoTime equals toISOString for every valid time', async () => {
   const recent = fc.double({ min: 0, max: 4e12, noNaN: true })

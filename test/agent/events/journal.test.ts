@@ -1,11 +1,11 @@
 /** Tests the event journal: IDs, retention, replay with gap detection, and event formatting. */
 import { expect, jest, test } from '@jest/globals'
-import { toEventPayload } from '../../../src/agent/events/events.js'
-import { flattenEvent } from '../../../src/agent/events/event-types.js'
-import { formatEvent } from '../../../src/agent/events/event-text.js'
-import { createLog, type LoggedLine } from '../../../src/agent/events/log.js'
-import { Journal } from '../../../src/agent/events/journal.js'
-import { createIdentity } from '../../../src/gossip/identity.js'
+import { toEventPayload } from '../../../src/agent/events/events.ts'
+import { flattenEvent } from '../../../src/agent/events/event-types.ts'
+import { formatEvent } from '../../../src/agent/events/event-text.ts'
+import { createLog, type LoggedLine } from '../../../src/agent/events/log.ts'
+import { Journal } from '../../../src/agent/events/journal.ts'
+import { createIdentity } from '../../../src/gossip/identity.ts'
 
 const START_TIME_MS = Date.UTC(2026, 10, 23, 12, 0, 0)
 const localNode = { name: 'n1', hostId: '00000000-0000-4000-8000-000000000001' }

@@ -1,6 +1,6 @@
 /** Tests how log lines are combined into writes. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
-import { LineSink } from '../../../src/agent/events/line-sink.js'
+import { LineSink } from '../../../src/agent/events/line-sink.ts'
 
 beforeEach(() => void jest.useFakeTimers())
 afterEach(() => void jest.useRealTimers())

@@ -9,9 +9,9 @@ import {
   type PinoLogger,
   type LogIdentity,
   type WinstonLogger,
-} from '../../../src/agent/events/log.js'
-import { openLog } from '../../../src/agent/events/agent-log.js'
-import type { EmittedEvent } from '../../../src/agent/events/event-types.js'
+} from '../../../src/agent/events/log.ts'
+import { openLog } from '../../../src/agent/events/agent-log.ts'
+import type { EmittedEvent } from '../../../src/agent/events/event-types.ts'
 
 const DOWN_EVENT: EmittedEvent = {
   id: '7-1',

@@ -1,9 +1,9 @@
 /** Tests which warnings simulated agents log during planned work, failures and lasting conditions. */
 import { expect, jest, test } from '@jest/globals'
-import { Random } from '../../../src/base/random.js'
-import { Proposals } from '../../../src/cluster/changes/proposals/proposals.js'
-import { partitionHosts } from '../../cluster/simulated/ring-helpers.js'
-import { AssembledCluster } from '../assembled-cluster.js'
+import { Random } from '../../../src/base/random.ts'
+import { Proposals } from '../../../src/cluster/changes/proposals/proposals.ts'
+import { partitionHosts } from '../../cluster/simulated/ring-helpers.ts'
+import { AssembledCluster } from '../assembled-cluster.ts'
 
 /** Returns the names of the events that an agent has logged as warnings, then its other warnings. */
 function listWarnings(cluster: AssembledCluster, name: string): string[] {

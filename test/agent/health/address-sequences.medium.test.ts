@@ -1,6 +1,6 @@
 /** Takes each way to set `bind` and `advertise` through every short sequence of conditions. */
 import { expect, test } from '@jest/globals'
-import { CONFIRMING_CHECKS } from '../../../src/agent/health/address-watch.js'
+import { CONFIRMING_CHECKS } from '../../../src/agent/health/address-watch.ts'
 import {
   ANY,
   BRIDGE,
@@ -14,7 +14,7 @@ import {
   WatchedHost,
   type Conditions,
   type Setup,
-} from './watched-host.js'
+} from './watched-host.ts'
 
 const NETWORKS: readonly Conditions[] = [
   { assigned: [OLD], routed: OLD },

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals'
-import { CONFIRMING_CHECKS, SETTLING_CHECKS } from '../../../src/agent/health/address-watch.js'
-import { captureSubnet } from '../../../src/agent/net/advertised-address.js'
-import { preferLastingAddress } from '../../../src/agent/net/lasting-address.js'
+import { CONFIRMING_CHECKS, SETTLING_CHECKS } from '../../../src/agent/health/address-watch.ts'
+import { captureSubnet } from '../../../src/agent/net/advertised-address.ts'
+import { preferLastingAddress } from '../../../src/agent/net/lasting-address.ts'
 import {
   ANY,
   BRIDGE,
@@ -15,7 +15,7 @@ import {
   WatchedHost,
   type Conditions,
   type Setup,
-} from './watched-host.js'
+} from './watched-host.ts'
 
 const CHOOSING: Setup = { bind: ANY }
 const NAMED: Setup = { bind: ANY, advertise: NAME }

@@ -1,9 +1,9 @@
 /** The finding of a restarted node that serves no rows. */
 import { expect, jest, test } from '@jest/globals'
-import { watchDiskConfirmation } from '../../../src/agent/health/disk-confirmation.js'
-import { Scope } from '../../../src/agent/system/scope.js'
-import type { Finding } from '../../../src/reports/finding.js'
-import type { ReplicaState } from '../../../src/reports/replica-state.js'
+import { watchDiskConfirmation } from '../../../src/agent/health/disk-confirmation.ts'
+import { Scope } from '../../../src/agent/system/scope.ts'
+import type { Finding } from '../../../src/reports/finding.ts'
+import type { ReplicaState } from '../../../src/reports/replica-state.ts'
 
 test('rows.unconfirmed is reported only after a delay, and cleared once the disk is confirmed', async () => {
   jest.useFakeTimers()

@@ -1,11 +1,11 @@
 /** Links that pass UDP, but not TCP or not its large packets. */
 import { expect, test } from '@jest/globals'
-import { LinkMonitor, linkService } from '../../../src/agent/health/link-monitor.js'
-import { RpcError, type RpcErrorKind } from '../../../src/base/rpc.js'
-import type { Finding } from '../../../src/reports/finding.js'
-import { createTestIdentity } from '../../gossip/fixture.js'
-import { VirtualTime } from '../../harness/virtual-time.js'
-import { createTestScope } from '../test-scope.js'
+import { LinkMonitor, linkService } from '../../../src/agent/health/link-monitor.ts'
+import { RpcError, type RpcErrorKind } from '../../../src/base/rpc.ts'
+import type { Finding } from '../../../src/reports/finding.ts'
+import { createTestIdentity } from '../../gossip/fixture.ts'
+import { VirtualTime } from '../../harness/virtual-time.ts'
+import { createTestScope } from '../test-scope.ts'
 
 const { name, hostId, address } = createTestIdentity(2)
 

@@ -1,20 +1,20 @@
 /** Tests how an agent gossips findings about itself, so that the doctor on any node shows them. */
-import { FINDINGS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import { createAdvice, type AdvisedStep } from '../../../src/base/advice.js'
+import { FINDINGS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
+import { createAdvice, type AdvisedStep } from '../../../src/base/advice.ts'
 import { expect, jest, test } from '@jest/globals'
-import { decodeAdviceSteps } from '../../../src/base/advice-json.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { reportRejection } from '../../../src/agent/joining/rejection.js'
-import { LocalFindings } from '../../../src/agent/health/local-findings.js'
-import { createFinding, type Finding } from '../../../src/reports/finding.js'
+import { decodeAdviceSteps } from '../../../src/base/advice-json.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { reportRejection } from '../../../src/agent/joining/rejection.ts'
+import { LocalFindings } from '../../../src/agent/health/local-findings.ts'
+import { createFinding, type Finding } from '../../../src/reports/finding.ts'
 import {
   encodeFindings,
   collectSelfReportedFindings,
   getMismatchedAddresses,
-} from '../../../src/reports/findings-metadata.js'
-import type { NodeCommand } from '../../../src/node/node.js'
-import type { MemberView } from '../../../src/gossip/view.js'
-import { createTestScope } from '../test-scope.js'
+} from '../../../src/reports/findings-metadata.ts'
+import type { NodeCommand } from '../../../src/node/node.ts'
+import type { MemberView } from '../../../src/gossip/view.ts'
+import { createTestScope } from '../test-scope.ts'
 
 const diskFinding = createFinding('disk.failing', { error: 'ENOSPC' })
 

@@ -1,8 +1,8 @@
 /** Tests the node.stalled finding, for repeated long pauses and for many short ones. */
 import { expect, test } from '@jest/globals'
-import { PauseReporter } from '../../../src/agent/health/process-pauses.js'
-import { Scope } from '../../../src/agent/system/scope.js'
-import type { Millis } from '../../../src/base/machine.js'
+import { PauseReporter } from '../../../src/agent/health/process-pauses.ts'
+import { Scope } from '../../../src/agent/system/scope.ts'
+import type { Millis } from '../../../src/base/machine.ts'
 
 const MINUTE = 60_000
 

@@ -2,18 +2,18 @@
 import { describe, expect, test } from '@jest/globals'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
-import { FINDINGS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import { EndpointParser } from '../../../src/agent/net/endpoints.js'
+import { FINDINGS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
+import { EndpointParser } from '../../../src/agent/net/endpoints.ts'
 import {
   ConnectivityMonitor,
   type KeyringOwner,
-} from '../../../src/agent/health/connectivity-monitor.js'
-import type { Finding, FindingCode } from '../../../src/reports/finding.js'
-import { createFinding } from '../../../src/reports/finding.js'
-import { encodeFindings } from '../../../src/reports/findings-metadata.js'
-import { checkUnstableMembers } from '../../../src/reports/suspected.js'
-import type { Identity } from '../../../src/gossip/identity.js'
-import type { Evidence, GossipView, MemberView } from '../../../src/gossip/view.js'
+} from '../../../src/agent/health/connectivity-monitor.ts'
+import type { Finding, FindingCode } from '../../../src/reports/finding.ts'
+import { createFinding } from '../../../src/reports/finding.ts'
+import { encodeFindings } from '../../../src/reports/findings-metadata.ts'
+import { checkUnstableMembers } from '../../../src/reports/suspected.ts'
+import type { Identity } from '../../../src/gossip/identity.ts'
+import type { Evidence, GossipView, MemberView } from '../../../src/gossip/view.ts'
 
 const NOW = 1_800_000_000_000
 const member = {

@@ -1,8 +1,8 @@
 /** Checks the definition of readiness for every combination of its inputs. */
 import { isDeepStrictEqual } from 'node:util'
 import { expect, test } from '@jest/globals'
-import { computeReadiness, type ReadinessInputs } from '../../../src/agent/health/readiness.js'
-import { REPLICA_STATES } from '../../../src/reports/replica-state.js'
+import { computeReadiness, type ReadinessInputs } from '../../../src/agent/health/readiness.ts'
+import { REPLICA_STATES } from '../../../src/reports/replica-state.ts'
 
 const VALUES: { readonly [Name in keyof ReadinessInputs]: readonly ReadinessInputs[Name][] } = {
   isStopping: [false, true],

@@ -1,8 +1,8 @@
 /** Tests which agents report that a default port or directory was taken. */
 import { expect, test } from '@jest/globals'
-import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import type { Origins } from '../../../src/agent/configuration/origins.js'
-import { listTakenDefaults } from '../../../src/agent/health/taken-defaults.js'
+import { configurationOf } from '../../../src/agent/configuration/configuration.ts'
+import type { Origins } from '../../../src/agent/configuration/origins.ts'
+import { listTakenDefaults } from '../../../src/agent/health/taken-defaults.ts'
 
 const DEFAULTS = {
   host: '0.0.0.0',

@@ -1,9 +1,9 @@
 /** Tests that a real agent finds a blocked link before anything needs that link. */
 import { expect, test } from '@jest/globals'
-import { decodeMemberFindings } from '../../../src/reports/findings-metadata.js'
-import { until } from '../../harness/until.js'
-import { setUpAgentFixture } from '../agent-fixture.js'
-import { openSystemNode } from '../platform-pairs.js'
+import { decodeMemberFindings } from '../../../src/reports/findings-metadata.ts'
+import { until } from '../../harness/until.ts'
+import { setUpAgentFixture } from '../agent-fixture.ts'
+import { openSystemNode } from '../platform-pairs.ts'
 
 const { start } = setUpAgentFixture({ api: 'off' })
 

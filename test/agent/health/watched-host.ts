@@ -3,12 +3,12 @@ import {
   AddressWatch,
   type AddressMove,
   type AddressEnvironment,
-} from '../../../src/agent/health/address-watch.js'
+} from '../../../src/agent/health/address-watch.ts'
 import {
   chooseAdvertisedAddress,
   splitValidAddress,
-} from '../../../src/agent/net/advertised-address.js'
-import type { Finding } from '../../../src/reports/finding.js'
+} from '../../../src/agent/net/advertised-address.ts'
+import type { Finding } from '../../../src/reports/finding.ts'
 
 export const OLD = '10.0.0.3'
 export const NEW = '10.0.0.33'

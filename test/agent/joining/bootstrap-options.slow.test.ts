@@ -3,28 +3,28 @@
  * instances of the same application.
  */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
-import { createFinding } from '../../../src/reports/finding.js'
+import { createFinding } from '../../../src/reports/finding.ts'
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs'
 import { realpathSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { runAgent, type Agent } from '../../../src/compose/agent.js'
+import { runAgent, type Agent } from '../../../src/compose/agent.ts'
 import {
   configurationOf,
   loadConfiguration,
-} from '../../../src/agent/configuration/configuration.js'
-import { silentLog, type Log } from '../../../src/agent/events/log.js'
+} from '../../../src/agent/configuration/configuration.ts'
+import { silentLog, type Log } from '../../../src/agent/events/log.ts'
 import {
   decodeJoinToken,
   encodeJoinToken,
   formatJoinInstructions,
-} from '../../../src/agent/keys/join-token.js'
-import { formatKeyLine, generateKey, parseKeyring } from '../../../src/agent/keys/keyring.js'
-import { resolveBootstrapOptions } from '../../../src/agent/joining/bootstrap-options.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { createNoRingAdvisor } from '../../../src/agent/health/no-ring-advice.js'
-import { until } from '../../harness/until.js'
-import { createTestScope } from '../test-scope.js'
+} from '../../../src/agent/keys/join-token.ts'
+import { formatKeyLine, generateKey, parseKeyring } from '../../../src/agent/keys/keyring.ts'
+import { resolveBootstrapOptions } from '../../../src/agent/joining/bootstrap-options.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { createNoRingAdvisor } from '../../../src/agent/health/no-ring-advice.ts'
+import { until } from '../../harness/until.ts'
+import { createTestScope } from '../test-scope.ts'
 
 const HOME = process.env['HOME']
 const CWD = process.cwd()

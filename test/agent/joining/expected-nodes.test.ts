@@ -1,8 +1,8 @@
 /** What an agent reports while fewer nodes are running than `expect` asks for. */
 import { expect, test } from '@jest/globals'
-import { runAgent } from '../../../src/compose/agent.js'
-import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import { until } from '../../harness/until.js'
+import { runAgent } from '../../../src/compose/agent.ts'
+import { configurationOf } from '../../../src/agent/configuration/configuration.ts'
+import { until } from '../../harness/until.ts'
 
 test('doctor and a refused lock count the missing nodes, and an operator can still bootstrap', async () => {
   const addresses = { bind: '127.0.0.1:0', api: '127.0.0.1:0' }

@@ -7,10 +7,10 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { createServer, type AddressInfo, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import { writeLeftMarker, writeNodeManifest } from '../../../src/agent/disk/node-manifest.js'
-import { watchFormerMembers } from '../../../src/agent/joining/former-ring.js'
-import { freeAddress } from '../../harness/ports.js'
+import { configurationOf } from '../../../src/agent/configuration/configuration.ts'
+import { writeLeftMarker, writeNodeManifest } from '../../../src/agent/disk/node-manifest.ts'
+import { watchFormerMembers } from '../../../src/agent/joining/former-ring.ts'
+import { freeAddress } from '../../harness/ports.ts'
 
 async function startServer(): Promise<readonly [Server, string]> {
   const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')

@@ -3,7 +3,7 @@ import { afterEach, expect, test } from '@jest/globals'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { LocalPeers } from '../../../src/agent/joining/local-discovery.js'
+import { LocalPeers } from '../../../src/agent/joining/local-discovery.ts'
 
 const testOnLinux = process.platform === 'linux' ? test : test.skip
 const cleanups: (() => unknown)[] = []

@@ -5,8 +5,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
-import { ensureBuilt } from '../../harness/built.js'
-import { canIsolate, ISOLATE } from './isolation.js'
+import { ensureBuilt } from '../../harness/built.ts'
+import { canIsolate, ISOLATE } from './isolation.ts'
 
 const testIfIsolated = canIsolate ? test : test.skip
 

@@ -3,16 +3,16 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import type { Configuration } from '../../../src/agent/configuration/configuration.js'
-import { OperatorError } from '../../../src/agent/failure.js'
+import { configurationOf } from '../../../src/agent/configuration/configuration.ts'
+import type { Configuration } from '../../../src/agent/configuration/configuration.ts'
+import { OperatorError } from '../../../src/agent/failure.ts'
 import {
   describeLaterDirectory,
   withFreeDataDirectory,
-} from '../../../src/agent/joining/local-directories.js'
-import type { Observer } from '../../../src/agent/joining/obstacle.js'
-import { DEFAULT_CLUSTER_NAME } from '../../../src/gossip/identity.js'
-import type { MessageText } from '../../../src/base/message.js'
+} from '../../../src/agent/joining/local-directories.ts'
+import type { Observer } from '../../../src/agent/joining/obstacle.ts'
+import { DEFAULT_CLUSTER_NAME } from '../../../src/gossip/identity.ts'
+import type { MessageText } from '../../../src/base/message.ts'
 
 const STATES = ['missing', 'ring', 'no ring', 'left', 'other cluster'] as const
 const ALL_SERIES = STATES.flatMap((a) => STATES.flatMap((b) => STATES.map((c) => [a, b, c])))

@@ -6,7 +6,7 @@ import {
   selectPeers,
   yieldsTo,
   type LocalIdentity,
-} from '../../../src/agent/joining/local-identity.js'
+} from '../../../src/agent/joining/local-identity.ts'
 
 function createAgent(script: string, fields: Partial<LocalIdentity> = {}): LocalIdentity {
   return { cluster: 'murmuration', program: script, script, isNew: true, expect: 1, ...fields }

@@ -6,16 +6,16 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { toConfiguration } from '../../../src/agent/configuration/configuration.js'
-import { openEphemeralState } from '../../../src/agent/disk/data-directory.js'
+import { toConfiguration } from '../../../src/agent/configuration/configuration.ts'
+import { openEphemeralState } from '../../../src/agent/disk/data-directory.ts'
 import {
   isUncertainJoin,
   mayBeSameApplication,
   readLocalIdentity,
   selectPeers,
   type LocalIdentity,
-} from '../../../src/agent/joining/local-identity.js'
-import { joinsIn060, joinsIn070 } from './released-discovery.js'
+} from '../../../src/agent/joining/local-identity.ts'
+import { joinsIn060, joinsIn070 } from './released-discovery.ts'
 
 /** `release` is where the link `shop/current` points at the start. */
 const SITES = [
@@ -29,7 +29,7 @@ const SITES = [
 const PM2 = '/pm2/lib/ProcessContainerFork.js'
 const STORAGE = { default: {}, dataDir: { dataDir: '/data' }, ephemeral: { ephemeral: true } }
 
-/** npm, tsx and the cluster module start a script as `node` does. */
+/** npm and the cluster module start a script as `node` does. */
 const PROGRAMS = [
   { script: 'server', launcher: 'node', main: 'server.js' },
   { script: 'server', launcher: 'node', main: '.' },

@@ -2,11 +2,11 @@
 import { expect, test } from '@jest/globals'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import { observeDefaultPort } from '../../../src/agent/joining/default-port.js'
-import { LocalPeers } from '../../../src/agent/joining/local-discovery.js'
-import { freeAddress } from '../../harness/ports.js'
-import { setUpAgentFixture } from '../agent-fixture.js'
+import { configurationOf } from '../../../src/agent/configuration/configuration.ts'
+import { observeDefaultPort } from '../../../src/agent/joining/default-port.ts'
+import { LocalPeers } from '../../../src/agent/joining/local-discovery.ts'
+import { freeAddress } from '../../harness/ports.ts'
+import { setUpAgentFixture } from '../agent-fixture.ts'
 
 const { base, start } = setUpAgentFixture({ api: 'off', encryption: 'off' })
 const IDENTITY = { cluster: 'shop', program: 'web', isNew: true, expect: 1 }

@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals'
-import { ensureBuilt } from '../../harness/built.js'
-import { freeAddress } from '../../harness/ports.js'
-import { buildCommit, LAST_RELEASE } from '../../harness/release-builds.js'
+import { ensureBuilt } from '../../harness/built.ts'
+import { freeAddress } from '../../harness/ports.ts'
+import { buildCommit, LAST_RELEASE } from '../../harness/release-builds.ts'
 
 const NOBODY = 65_534
 /** Not even root can create a directory below a file. */

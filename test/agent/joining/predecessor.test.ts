@@ -3,9 +3,9 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import { OperatorError } from '../../../src/agent/failure.js'
-import { withFreeDataDirectory } from '../../../src/agent/joining/local-directories.js'
+import { configurationOf } from '../../../src/agent/configuration/configuration.ts'
+import { OperatorError } from '../../../src/agent/failure.ts'
+import { withFreeDataDirectory } from '../../../src/agent/joining/local-directories.ts'
 
 let folder = ''
 /** For how many more tries the directory stays locked. */

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals'
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { isLasting } from '../../../src/agent/joining/registrations.js'
+import { isLasting } from '../../../src/agent/joining/registrations.ts'
 
 test('a ring in the temporary directory does not last, even if a link leads there, as on macOS', () => {
   const before = tmpdir()

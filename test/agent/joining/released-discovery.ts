@@ -1,5 +1,5 @@
 /** Whether a starting agent of a released build takes the only other local agent as its seed. */
-import type { LocalIdentity } from '../../../src/agent/joining/local-identity.js'
+import type { LocalIdentity } from '../../../src/agent/joining/local-identity.ts'
 
 export function joinsIn060(self: LocalIdentity, other: LocalIdentity): boolean {
   return self.cluster === other.cluster && self.program === other.program

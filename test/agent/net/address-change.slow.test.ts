@@ -6,9 +6,9 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { readNodeManifest } from '../../../src/agent/disk/node-manifest.js'
-import { ensureBuilt } from '../../harness/built.js'
-import { until } from '../../harness/until.js'
+import { readNodeManifest } from '../../../src/agent/disk/node-manifest.ts'
+import { ensureBuilt } from '../../harness/built.ts'
+import { until } from '../../harness/until.ts'
 
 const canIsolate = spawnSync('unshare', ['--net', 'ip', 'link', 'set', 'lo', 'up']).status === 0
 const testInNamespace = canIsolate ? test : test.skip

@@ -1,13 +1,13 @@
 /** Clusters in which some hosts are dual-stack and others have only one IP version. */
 import { expect, test } from '@jest/globals'
 import { isIP } from 'node:net'
-import type { FindingReporter } from '../../../src/agent/health/local-findings.js'
-import { AddressFamilyCheck } from '../../../src/agent/health/address-family.js'
-import { EndpointParser } from '../../../src/agent/net/endpoints.js'
-import { chooseAdvertisedAddress } from '../../../src/agent/net/advertised-address.js'
-import type { Finding } from '../../../src/reports/finding.js'
-import type { Identity } from '../../../src/gossip/identity.js'
-import { createTestIdentity } from '../../gossip/fixture.js'
+import type { FindingReporter } from '../../../src/agent/health/local-findings.ts'
+import { AddressFamilyCheck } from '../../../src/agent/health/address-family.ts'
+import { EndpointParser } from '../../../src/agent/net/endpoints.ts'
+import { chooseAdvertisedAddress } from '../../../src/agent/net/advertised-address.ts'
+import type { Finding } from '../../../src/reports/finding.ts'
+import type { Identity } from '../../../src/gossip/identity.ts'
+import { createTestIdentity } from '../../gossip/fixture.ts'
 
 const ADDRESS_BY_IP_VERSION = { 4: '10.9.0.1:7946', 6: '[fd77::1]:7946' }
 /** What the name of a seed resolves to, in the order of the name service. */

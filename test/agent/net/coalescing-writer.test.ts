@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
 import { Writable } from 'node:stream'
 import { setImmediate as endTick } from 'node:timers/promises'
-import { CoalescingWriter } from '../../../src/agent/net/coalescing-writer.js'
+import { CoalescingWriter } from '../../../src/agent/net/coalescing-writer.ts'
 
 /** Returns a writer, and the bytes of each write to its socket. */
 function createWriter(): { writer: CoalescingWriter; socketWrites: number[][] } {

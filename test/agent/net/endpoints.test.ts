@@ -8,13 +8,13 @@ import {
   canonicalAddress,
   EndpointParser,
   lookupNumeric,
-} from '../../../src/agent/net/endpoints.js'
+} from '../../../src/agent/net/endpoints.ts'
 import {
   chooseAdvertisedAddress,
   findSourceAddress,
   listAlternativeHosts,
-} from '../../../src/agent/net/advertised-address.js'
-import { systemResolver } from '../../../src/agent/net/seeds.js'
+} from '../../../src/agent/net/advertised-address.ts'
+import { systemResolver } from '../../../src/agent/net/seeds.ts'
 
 test.each([
   ['::1', 7946, '[::1]:7946'],

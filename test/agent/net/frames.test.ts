@@ -4,8 +4,8 @@ import * as fc from 'fast-check'
 import {
   RpcFrameDecoder,
   RPC_HEADER_BYTES,
-} from '../../../src/features/common/agent/rpc/rpc-frame.js'
-import { MAX_FRAME_BYTES, FrameReader, encodeFrameHeader } from '../../../src/agent/net/frames.js'
+} from '../../../src/features/common/agent/rpc/rpc-frame.ts'
+import { MAX_FRAME_BYTES, FrameReader, encodeFrameHeader } from '../../../src/agent/net/frames.ts'
 
 function encodeFrames(frames: readonly Uint8Array[]): Buffer {
   return Buffer.concat(frames.flatMap((frame) => [encodeFrameHeader(frame.length), frame]))

@@ -1,8 +1,8 @@
 /** Tests the startup check for another running agent with the same host ID. */
 import { expect, test } from '@jest/globals'
-import { queryPeersForIdentity } from '../../../src/agent/net/identity-check.js'
-import { bindSockets } from '../../../src/agent/net/sockets.js'
-import { AgentTransport } from '../../../src/agent/net/transport.js'
+import { queryPeersForIdentity } from '../../../src/agent/net/identity-check.ts'
+import { bindSockets } from '../../../src/agent/net/sockets.ts'
+import { AgentTransport } from '../../../src/agent/net/transport.ts'
 
 test('the identity check queries known members even if many seeds are host names', async () => {
   const bound = await bindSockets('127.0.0.1', 0)

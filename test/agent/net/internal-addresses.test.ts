@@ -1,21 +1,21 @@
 /** Tests which address an agent uses for a member, as simulated nodes publish, move and leave. */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import { resolveInternalAddress } from '../../../src/agent/net/advertised-address.js'
-import { EndpointParser } from '../../../src/agent/net/endpoints.js'
-import { InternalAddresses } from '../../../src/agent/net/internal-addresses.js'
-import { INTERNAL_ADDRESS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import { checkUnstableMembers, type MemberObservations } from '../../../src/reports/suspected.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { configurationOf } from '../../../src/agent/configuration/configuration.ts'
+import { resolveInternalAddress } from '../../../src/agent/net/advertised-address.ts'
+import { EndpointParser } from '../../../src/agent/net/endpoints.ts'
+import { InternalAddresses } from '../../../src/agent/net/internal-addresses.ts'
+import { INTERNAL_ADDRESS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
+import { checkUnstableMembers, type MemberObservations } from '../../../src/reports/suspected.ts'
 import {
   findEvents,
   getGossipView,
   getObservedState,
   nth,
-} from '../../gossip/simulated/cluster-helpers.js'
-import { waitForRingRecord } from '../../cluster/simulated/ring-helpers.js'
-import { diagnoseAt } from '../../cluster/simulated/doctor-helpers.js'
+} from '../../gossip/simulated/cluster-helpers.ts'
+import { waitForRingRecord } from '../../cluster/simulated/ring-helpers.ts'
+import { diagnoseAt } from '../../cluster/simulated/doctor-helpers.ts'
 
 const ADVERTISED = '203.0.113.5:7000'
 const INTERNAL = '192.168.0.2:7000'

@@ -1,8 +1,8 @@
 /** Tests the gossip sockets on the IPv6 loopback address, which many containers lack. */
 import { afterEach, expect, test } from '@jest/globals'
 import { networkInterfaces } from 'node:os'
-import { until } from '../../harness/until.js'
-import { closePeers, startPeer } from './peers.js'
+import { until } from '../../harness/until.ts'
+import { closePeers, startPeer } from './peers.ts'
 
 const addresses = Object.values(networkInterfaces()).flat()
 const testWithIpv6 = addresses.some((each) => each?.address === '::1') ? test : test.skip

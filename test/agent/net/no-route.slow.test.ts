@@ -12,7 +12,7 @@ testWithUnshare(
   'without a route, the source address lookup and the seed probe return nothing',
   () => {
     const script = fileURLToPath(new URL('no-route.ts', import.meta.url))
-    const args = [...UNSHARE_FLAGS, process.execPath, '--import', 'tsx', script]
+    const args = [...UNSHARE_FLAGS, process.execPath, script]
     const { stdout, stderr } = spawnSync('unshare', args, { encoding: 'utf8' })
     expect([stdout, stderr]).toEqual(['[null,null]\n', ''])
   },

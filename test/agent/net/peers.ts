@@ -1,9 +1,9 @@
 /** Starts pairs of gossip sockets on loopback, which record what they receive. */
-import { DatagramTransport } from '../../../src/agent/net/datagrams.js'
-import { EndpointParser } from '../../../src/agent/net/endpoints.js'
-import { bindSockets } from '../../../src/agent/net/sockets.js'
-import { StreamTransport } from '../../../src/agent/net/streams.js'
-import { HELD_STREAM_IDLE_TIMEOUT_MS } from '../../../src/base/machine.js'
+import { DatagramTransport } from '../../../src/agent/net/datagrams.ts'
+import { EndpointParser } from '../../../src/agent/net/endpoints.ts'
+import { bindSockets } from '../../../src/agent/net/sockets.ts'
+import { StreamTransport } from '../../../src/agent/net/streams.ts'
+import { HELD_STREAM_IDLE_TIMEOUT_MS } from '../../../src/base/machine.ts'
 
 export interface Peer {
   readonly address: string

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals'
-import { parseSocketOwners, parseSocketRows } from '../../../src/agent/net/proc-net.js'
+import { parseSocketOwners, parseSocketRows } from '../../../src/agent/net/proc-net.ts'
 
 const START =
   '   3: 0100007F:C000 0100007F:1F2C 01 00000000:00000000 00:00000000 00000000  1000        0'

@@ -5,12 +5,12 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
-import type { GossipView } from '../../../src/gossip/view.js'
-import { listSeedProblems } from '../../../src/agent/health/readiness.js'
-import { SeedLookup } from '../../../src/agent/net/seeds.js'
-import { bindSockets, type BoundSockets } from '../../../src/agent/net/sockets.js'
-import { AgentTransport } from '../../../src/agent/net/transport.js'
-import { createTestScope } from '../test-scope.js'
+import type { GossipView } from '../../../src/gossip/view.ts'
+import { listSeedProblems } from '../../../src/agent/health/readiness.ts'
+import { SeedLookup } from '../../../src/agent/net/seeds.ts'
+import { bindSockets, type BoundSockets } from '../../../src/agent/net/sockets.ts'
+import { AgentTransport } from '../../../src/agent/net/transport.ts'
+import { createTestScope } from '../test-scope.ts'
 
 type DnsRecords = Record<string, readonly string[] | undefined>
 

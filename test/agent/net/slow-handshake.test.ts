@@ -2,11 +2,11 @@
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
-import { Connection } from '../../../src/agent/net/connection.js'
-import { bindSockets } from '../../../src/agent/net/sockets.js'
-import { ClusterKey } from '../../../src/features/security/encryption/session.js'
-import { connectTunnel, TunnelAcceptor } from '../../../src/features/security/encryption/tunnels.js'
-import { IDLE_TIMEOUT_MS } from './peers.js'
+import { Connection } from '../../../src/agent/net/connection.ts'
+import { bindSockets } from '../../../src/agent/net/sockets.ts'
+import { ClusterKey } from '../../../src/features/security/encryption/session.ts'
+import { connectTunnel, TunnelAcceptor } from '../../../src/features/security/encryption/tunnels.ts'
+import { IDLE_TIMEOUT_MS } from './peers.ts'
 
 const key = new ClusterKey({ id: 1, mark: '', bytes: Buffer.alloc(32, 1) }, 'shop')
 const closers: (() => void)[] = []

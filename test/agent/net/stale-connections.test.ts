@@ -3,15 +3,15 @@
  * its connections. The next frame or request must reach the new instance.
  */
 import { afterEach, expect, test } from '@jest/globals'
-import { bindSockets } from '../../../src/agent/net/sockets.js'
-import { retireStaleConnections } from '../../../src/agent/net/stale-connections.js'
-import { AgentTransport } from '../../../src/agent/net/transport.js'
-import { TcpRpc } from '../../../src/features/common/agent/rpc/tcp-rpc.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { INTERNAL_ADDRESS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import type { NodeEvent } from '../../../src/node/node.js'
-import { createTestIdentity } from '../../gossip/fixture.js'
-import { TEST_TIMEOUT_MS, until } from '../../harness/until.js'
+import { bindSockets } from '../../../src/agent/net/sockets.ts'
+import { retireStaleConnections } from '../../../src/agent/net/stale-connections.ts'
+import { AgentTransport } from '../../../src/agent/net/transport.ts'
+import { TcpRpc } from '../../../src/features/common/agent/rpc/tcp-rpc.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { INTERNAL_ADDRESS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
+import type { NodeEvent } from '../../../src/node/node.ts'
+import { createTestIdentity } from '../../gossip/fixture.ts'
+import { TEST_TIMEOUT_MS, until } from '../../harness/until.ts'
 
 const member = createTestIdentity(2)
 const cleanups: (() => unknown)[] = []

@@ -2,12 +2,12 @@
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { connect, createServer, Socket } from 'node:net'
 import { once } from 'node:events'
-import { MAX_FRAME_BYTES, encodeFrameHeader } from '../../../src/agent/net/frames.js'
-import { bindSockets } from '../../../src/agent/net/sockets.js'
-import { OperatorError } from '../../../src/agent/failure.js'
-import { until } from '../../harness/until.js'
-import { freeAddress, freePort } from '../../harness/ports.js'
-import { closePeers, IDLE_TIMEOUT_MS, startPeer, type Peer } from './peers.js'
+import { MAX_FRAME_BYTES, encodeFrameHeader } from '../../../src/agent/net/frames.ts'
+import { bindSockets } from '../../../src/agent/net/sockets.ts'
+import { OperatorError } from '../../../src/agent/failure.ts'
+import { until } from '../../harness/until.ts'
+import { freeAddress, freePort } from '../../harness/ports.ts'
+import { closePeers, IDLE_TIMEOUT_MS, startPeer, type Peer } from './peers.ts'
 
 const cleanups: (() => void)[] = []
 

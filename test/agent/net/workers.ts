@@ -12,8 +12,8 @@ if (cluster.isPrimary) {
   console.log(JSON.stringify(results))
   for (const worker of Object.values(cluster.workers ?? {})) worker?.process.kill('SIGKILL')
 } else {
-  const { runAgent } = await import('../../../src/compose/agent.js')
-  const { configurationOf } = await import('../../../src/agent/configuration/configuration.js')
+  const { runAgent } = await import('../../../src/compose/agent.ts')
+  const { configurationOf } = await import('../../../src/agent/configuration/configuration.ts')
   const addresses = { bind: '127.0.0.1:0', api: '127.0.0.1:0' }
   const settings = configurationOf({ name: process.env['NAME'], ephemeral: true, ...addresses })
   process.send?.(await runAgent(settings).then(({ address, api }) => `${address} ${api}`, String))

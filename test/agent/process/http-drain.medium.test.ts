@@ -7,9 +7,9 @@ import {
   checkServer,
   prepareGracefulShutdown,
   type HttpServer,
-} from '../../../src/agent/process/server-shutdown.js'
-import { until } from '../../harness/until.js'
-import { freePort } from '../../harness/ports.js'
+} from '../../../src/agent/process/server-shutdown.ts'
+import { until } from '../../harness/until.ts'
+import { freePort } from '../../harness/ports.ts'
 
 /** Keeps the drain's deadlines from passing, however slowly the clients run. */
 function stopClock(): void {

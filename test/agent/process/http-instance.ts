@@ -5,7 +5,7 @@
 import { once } from 'node:events'
 import { writeSync } from 'node:fs'
 import { createServer } from 'node:http'
-import { configurationOf, runAgent } from '../../../src/index.js'
+import { configurationOf, runAgent } from '../../../src/index.ts'
 
 const [port, bind, seeds] = process.argv.slice(2)
 const server = createServer((_, response) => setTimeout(() => response.end('answered'), 20))

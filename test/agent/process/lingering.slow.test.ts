@@ -5,7 +5,7 @@
 import { expect, test } from '@jest/globals'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { ensureBuilt, LiveCluster } from '../../harness/live-cluster.js'
+import { ensureBuilt, LiveCluster } from '../../harness/live-cluster.ts'
 
 test('the process exits after a --program failure even if a timer is still running', async () => {
   await ensureBuilt()

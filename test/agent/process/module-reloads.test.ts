@@ -1,6 +1,6 @@
 import { expect, jest, test } from '@jest/globals'
-import { toConfiguration } from '../../../src/agent/configuration/configuration.js'
-import { startAfterReload } from '../../../src/agent/process/module-reloads.js'
+import { toConfiguration } from '../../../src/agent/configuration/configuration.ts'
+import { startAfterReload } from '../../../src/agent/process/module-reloads.ts'
 
 test('reloads of a module that replace its agent cause one warning', async () => {
   const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined)

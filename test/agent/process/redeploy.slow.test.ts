@@ -6,10 +6,10 @@ import http from 'node:http'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { assertDefined, at } from '../../../src/base/assert.js'
-import { errorCodes, errorMessage } from '../../../src/base/error-details.js'
-import { bundleTestProgram } from '../../harness/bundled.js'
-import { freeBasePort } from '../../harness/live-cluster.js'
+import { assertDefined, at } from '../../../src/base/assert.ts'
+import { errorCodes, errorMessage } from '../../../src/base/error-details.ts'
+import { bundleTestProgram } from '../../harness/bundled.ts'
+import { freeBasePort } from '../../harness/live-cluster.ts'
 
 const INSTANCES = [0, 1, 2]
 const REDEPLOY_COUNT = 3

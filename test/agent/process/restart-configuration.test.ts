@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals'
-import { isExplicitlySet } from '../../../src/agent/configuration/origins.js'
-import { toConfiguration } from '../../../src/agent/configuration/configuration.js'
-import { getRestartConfiguration } from '../../../src/agent/process/restart-configuration.js'
+import { isExplicitlySet } from '../../../src/agent/configuration/origins.ts'
+import { toConfiguration } from '../../../src/agent/configuration/configuration.ts'
+import { getRestartConfiguration } from '../../../src/agent/process/restart-configuration.ts'
 
 const PEER = '10.0.0.2:7946'
 

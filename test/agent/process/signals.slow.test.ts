@@ -5,9 +5,9 @@
 import { expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { TEST_TIMEOUT_MS } from '../../harness/until.js'
+import { TEST_TIMEOUT_MS } from '../../harness/until.ts'
 
-const PROGRAM_ARGS = ['--import', 'tsx', fileURLToPath(new URL('signals.ts', import.meta.url))]
+const PROGRAM_ARGS = [fileURLToPath(new URL('signals.ts', import.meta.url))]
 const SPAWN_OPTIONS = { encoding: 'utf8', timeout: TEST_TIMEOUT_MS, killSignal: 'SIGKILL' } as const
 
 function runProgram(...args: readonly string[]): unknown[] {

@@ -1,6 +1,6 @@
 /** Tests timers that are longer than the maximum delay of setTimeout. */
 import { afterEach, expect, jest, test } from '@jest/globals'
-import { startTimer } from '../../../src/agent/system/clock.js'
+import { startTimer } from '../../../src/agent/system/clock.ts'
 
 afterEach(() => void jest.useRealTimers())
 

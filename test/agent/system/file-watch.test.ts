@@ -3,9 +3,9 @@ import { afterEach, beforeEach, jest, test } from '@jest/globals'
 import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { FileWatch, reloadWatchedFiles } from '../../../src/agent/system/file-watch.js'
-import { until } from '../../harness/until.js'
-import { createTestScope } from '../test-scope.js'
+import { FileWatch, reloadWatchedFiles } from '../../../src/agent/system/file-watch.ts'
+import { until } from '../../harness/until.ts'
+import { createTestScope } from '../test-scope.ts'
 
 let base = ''
 let watched: FileWatch | undefined

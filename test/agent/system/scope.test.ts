@@ -1,9 +1,9 @@
 /** Tests the timers, tasks and teardown of a scope, with fake timers. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
-import { Random } from '../../../src/base/random.js'
-import { startTimer } from '../../../src/agent/system/clock.js'
-import { deferred } from '../../../src/agent/system/deferred.js'
-import { NO_WAIT, Scope } from '../../../src/agent/system/scope.js'
+import { Random } from '../../../src/base/random.ts'
+import { startTimer } from '../../../src/agent/system/clock.ts'
+import { deferred } from '../../../src/agent/system/deferred.ts'
+import { NO_WAIT, Scope } from '../../../src/agent/system/scope.ts'
 
 const clock = { now: () => Date.now(), after: startTimer }
 const failure = new Error('expected failure')

@@ -3,8 +3,8 @@ import { afterEach, expect, jest, test } from '@jest/globals'
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import os from 'node:os'
-import { createUptimeReader } from '../../../src/agent/system/uptime.js'
-import type { UptimeReading } from '../../../src/base/suspend-counter.js'
+import { createUptimeReader } from '../../../src/agent/system/uptime.ts'
+import type { UptimeReading } from '../../../src/base/suspend-counter.ts'
 
 function restoreSystem(): void {
   jest.restoreAllMocks()

@@ -1,7 +1,7 @@
 /** Which formats of /proc/uptime count as evidence of a suspend. */
 import { expect, test } from '@jest/globals'
-import { createUptimeReader } from '../../../src/agent/system/uptime.js'
-import { SuspendCounter } from '../../../src/base/suspend-counter.js'
+import { createUptimeReader } from '../../../src/agent/system/uptime.ts'
+import { SuspendCounter } from '../../../src/base/suspend-counter.ts'
 
 const HOUR_MS = 3_600_000
 

@@ -1,6 +1,6 @@
 /** Chapter 13 with the other decision: request IDs from a counter on disk. Only `append` is complete. */
-import { Part, type Start } from '../../../book/course/given/node.js'
-import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
+import { Part, type Start } from '../../../book/course/given/node.ts'
+import { NEVER, type Address, type Millis } from '../../../src/base/machine.ts'
 
 export class Operator extends Part {
   private readonly records: string[] = []

@@ -2,12 +2,12 @@
  * A second solution of chapter 24, written on its skeleton. As in the reference, its view is a
  * hash, and any change of a live member's view restarts the window.
  */
-import { changeRequestFrom, listed, namesOf, wordOf } from '../../../book/course/given/agreed.js'
-import type { Proposer } from '../../../book/course/given/agreed.js'
-import type { NodeEvent, Start } from '../../../book/course/given/node.js'
-import { Joining as Skeleton } from '../../../book/course/skeleton/joining.js'
-import { hashOf } from '../../../book/course/solution/facts.js'
-import { nextRing } from '../../../book/course/solution/plan.js'
+import { changeRequestFrom, listed, namesOf, wordOf } from '../../../book/course/given/agreed.ts'
+import type { Proposer } from '../../../book/course/given/agreed.ts'
+import type { NodeEvent, Start } from '../../../book/course/given/node.ts'
+import { Joining as Skeleton } from '../../../book/course/skeleton/joining.ts'
+import { hashOf } from '../../../book/course/solution/facts.ts'
+import { nextRing } from '../../../book/course/solution/plan.ts'
 
 export class Joining extends Skeleton {
   private readonly views = new Map<string, string>()

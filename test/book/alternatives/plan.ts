@@ -2,8 +2,8 @@
  * A second solution of chapter 23.1 that differs from the book's wherever the reader has a choice:
  * it works in descending order of address, and hands the tokens of a leaving node to a joining one.
  */
-import { namesOf, type ChangeRequests, type Ring } from '../../../book/course/given/agreed.js'
-import { rebalance, tokensFor } from '../../../book/course/solution/balance.js'
+import { namesOf, type ChangeRequests, type Ring } from '../../../book/course/given/agreed.ts'
+import { rebalance, tokensFor } from '../../../book/course/solution/balance.ts'
 
 export function nextRing(ring: Ring, requests: ChangeRequests): Ring | undefined {
   const names = namesOf(ring.members)

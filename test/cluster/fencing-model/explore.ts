@@ -4,20 +4,20 @@
  * the row. All nodes use the same ring record here; `../range-movement-model.medium.test.ts` covers
  * differing epochs.
  */
-import { at } from '../../../src/base/assert.js'
-import { readUtf8 } from '../../../src/base/utf8.js'
-import type { HostId } from '../../../src/gossip/identity.js'
+import { at } from '../../../src/base/assert.ts'
+import { readUtf8 } from '../../../src/base/utf8.ts'
+import type { HostId } from '../../../src/gossip/identity.ts'
 import type {
   ReplicaOperation,
   RowOperationOutcome,
-} from '../../../src/features/kv/core/requests/coordinator.js'
-import { mergeVersions } from '../../../src/features/kv/core/store/row-fence.js'
-import { decodeRowVersion } from '../../../src/features/kv/core/version.js'
-import { hostIdFor } from '../fixture.js'
-import { EMPTY_DISK, Replicas, type Disk } from './replicas.js'
-import { COORDINATOR, getWrittenValue, internVersion, RequestStep } from './requests.js'
-import type { ClientRequest } from './requests.js'
-import { buildTimeline, type Timeline, type Topology } from './timeline.js'
+} from '../../../src/features/kv/core/requests/coordinator.ts'
+import { mergeVersions } from '../../../src/features/kv/core/store/row-fence.ts'
+import { decodeRowVersion } from '../../../src/features/kv/core/version.ts'
+import { hostIdFor } from '../fixture.ts'
+import { EMPTY_DISK, Replicas, type Disk } from './replicas.ts'
+import { COORDINATOR, getWrittenValue, internVersion, RequestStep } from './requests.ts'
+import type { ClientRequest } from './requests.ts'
+import { buildTimeline, type Timeline, type Topology } from './timeline.ts'
 
 export interface Scenario {
   readonly topology: Topology

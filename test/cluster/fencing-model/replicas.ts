@@ -3,31 +3,31 @@
  * rules make all decisions. This file stands in for `KeyValue` and `VersionedStore`, which are
  * asynchronous; `test/features/kv/core/datacenter-fencing.test.ts` checks that they behave the same.
  */
-import { at, assertDefined } from '../../../src/base/assert.js'
-import { findRingMember } from '../../../src/cluster/record/record.js'
-import type { RangeStreamTask } from '../../../src/cluster/ring-event.js'
-import type { HostId } from '../../../src/gossip/identity.js'
-import { selectNextSource } from '../../../src/features/kv/core/streaming/source-selection.js'
-import { MIN_HLC_TIME } from '../../../src/features/kv/core/hybrid-clock.js'
-import { Coordinator } from '../../../src/features/kv/core/requests/coordinator.js'
+import { at, assertDefined } from '../../../src/base/assert.ts'
+import { findRingMember } from '../../../src/cluster/record/record.ts'
+import type { RangeStreamTask } from '../../../src/cluster/ring-event.ts'
+import type { HostId } from '../../../src/gossip/identity.ts'
+import { selectNextSource } from '../../../src/features/kv/core/streaming/source-selection.ts'
+import { MIN_HLC_TIME } from '../../../src/features/kv/core/hybrid-clock.ts'
+import { Coordinator } from '../../../src/features/kv/core/requests/coordinator.ts'
 import type {
   ReplicaOperation,
   RowOperationOutcome,
-} from '../../../src/features/kv/core/requests/coordinator.js'
-import { isRestorableRemotely } from '../../../src/features/kv/core/requests/datacenter-fencing.js'
-import { Replica, type StoreReadResult } from '../../../src/features/kv/core/requests/replica.js'
+} from '../../../src/features/kv/core/requests/coordinator.ts'
+import { isRestorableRemotely } from '../../../src/features/kv/core/requests/datacenter-fencing.ts'
+import { Replica, type StoreReadResult } from '../../../src/features/kv/core/requests/replica.ts'
 import type {
   ReplicaResponse,
   ReplicaRowRequest,
-} from '../../../src/features/kv/core/requests/request.js'
+} from '../../../src/features/kv/core/requests/request.ts'
 import {
   findRejectingFence,
   withPresentedToken,
-} from '../../../src/features/kv/core/store/row-fence.js'
-import { decideWrite, HOLDER_OF_LOST_ROW } from '../../../src/features/kv/core/store/write-rules.js'
-import type { WriteOrigin, WriteResult } from '../../../src/features/kv/core/store/write-rules.js'
-import { hasGuardOrToken, type FenceToken } from '../../../src/features/kv/core/version.js'
-import type { Phase, Timeline } from './timeline.js'
+} from '../../../src/features/kv/core/store/row-fence.ts'
+import { decideWrite, HOLDER_OF_LOST_ROW } from '../../../src/features/kv/core/store/write-rules.ts'
+import type { WriteOrigin, WriteResult } from '../../../src/features/kv/core/store/write-rules.ts'
+import { hasGuardOrToken, type FenceToken } from '../../../src/features/kv/core/version.ts'
+import type { Phase, Timeline } from './timeline.ts'
 
 export interface Disk {
   /** The stored version of the row; null if there is none or it is corrupt. */

@@ -2,17 +2,17 @@
  * A client request as a tree of steps. The shipped generators `writeRowSteps` and `readRowSteps`
  * cannot be cloned, so each new branch replays the outcomes that lead to it.
  */
-import { encodeUtf8 } from '../../../src/base/utf8.js'
-import type { RingRecord } from '../../../src/cluster/record/record.js'
-import type { HlcTime } from '../../../src/features/kv/core/hybrid-clock.js'
+import { encodeUtf8 } from '../../../src/base/utf8.ts'
+import type { RingRecord } from '../../../src/cluster/record/record.ts'
+import type { HlcTime } from '../../../src/features/kv/core/hybrid-clock.ts'
 import type {
   ReplicaOperation,
   RowOperationOutcome,
-} from '../../../src/features/kv/core/requests/coordinator.js'
-import { readRowSteps, RingRowTarget } from '../../../src/features/kv/core/requests/steps.js'
-import { writeRowSteps } from '../../../src/features/kv/core/requests/write-steps.js'
-import { encodeRowVersion } from '../../../src/features/kv/core/version.js'
-import { hostIdFor } from '../fixture.js'
+} from '../../../src/features/kv/core/requests/coordinator.ts'
+import { readRowSteps, RingRowTarget } from '../../../src/features/kv/core/requests/steps.ts'
+import { writeRowSteps } from '../../../src/features/kv/core/requests/write-steps.ts'
+import { encodeRowVersion } from '../../../src/features/kv/core/version.ts'
+import { hostIdFor } from '../fixture.ts'
 
 export interface ClientRequest {
   readonly kind: 'write' | 'delete' | 'read'

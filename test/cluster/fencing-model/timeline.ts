@@ -1,19 +1,19 @@
 /**
  * The ring records and streaming tasks of one range movement, as the shipped planner makes them.
  */
-import { assert, assertDefined } from '../../../src/base/assert.js'
-import { encodeUtf8 } from '../../../src/base/utf8.js'
-import { planStreamTasks } from '../../../src/cluster/changes/streaming/stream-tasks.js'
-import type { RingChange } from '../../../src/cluster/change-request.js'
-import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
-import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
-import { getKeyspaceLabel, type RingRecord } from '../../../src/cluster/record/record.js'
-import type { RangeStreamTask } from '../../../src/cluster/ring-event.js'
-import type { HostId } from '../../../src/gossip/identity.js'
-import { rangeContains } from '../../../src/ring/range.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { encodeRowKey, decodeRowLocation } from '../../../src/features/kv/core/row.js'
-import { applyChanges, createAllAcks, hostIdFor, createJoiningNode } from '../fixture.js'
+import { assert, assertDefined } from '../../../src/base/assert.ts'
+import { encodeUtf8 } from '../../../src/base/utf8.ts'
+import { planStreamTasks } from '../../../src/cluster/changes/streaming/stream-tasks.ts'
+import type { RingChange } from '../../../src/cluster/change-request.ts'
+import { createFirstRecord } from '../../../src/cluster/plan/first-record.ts'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
+import { getKeyspaceLabel, type RingRecord } from '../../../src/cluster/record/record.ts'
+import type { RangeStreamTask } from '../../../src/cluster/ring-event.ts'
+import type { HostId } from '../../../src/gossip/identity.ts'
+import { rangeContains } from '../../../src/ring/range.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import { encodeRowKey, decodeRowLocation } from '../../../src/features/kv/core/row.ts'
+import { applyChanges, createAllAcks, hostIdFor, createJoiningNode } from '../fixture.ts'
 
 export interface Topology {
   /** The datacenter of each node, n1 first. */

@@ -3,11 +3,11 @@
  * request must end and must not take effect at a later change or restart.
  */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World, WorldOptions } from '../../../simulations/engine/world.js'
-import { Node } from '../../../src/node/node.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World, WorldOptions } from '../../../simulations/engine/world.ts'
+import { Node } from '../../../src/node/node.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
 import {
   bootstrapCluster,
   submitChange,
@@ -17,8 +17,8 @@ import {
   getRingView,
   waitForRingRecord,
   type BootstrappedCluster,
-} from './ring-helpers.js'
-import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
+} from './ring-helpers.ts'
+import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 
 const ALL_NODES = ['n1', 'n2', 'n3', 'n4', 'n5']
 

@@ -1,13 +1,13 @@
 /** Application hosts come and go unattended, and do the members no harm. */
 import { expect, test } from '@jest/globals'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import { at } from '../../../src/base/assert.js'
-import { encodeUtf8 } from '../../../src/base/utf8.js'
-import { findStopObjections } from '../../../src/reports/stop-safety.js'
-import { findEvents, getGossipView } from '../../gossip/simulated/cluster-helpers.js'
-import { checkChurn } from './application-host-churn.js'
-import { checkDetection, HOST_FAULTS, MINUTE_MS, startRingWithHosts } from './application-hosts.js'
-import { diagnoseAt } from './doctor-helpers.js'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import { at } from '../../../src/base/assert.ts'
+import { encodeUtf8 } from '../../../src/base/utf8.ts'
+import { findStopObjections } from '../../../src/reports/stop-safety.ts'
+import { findEvents, getGossipView } from '../../gossip/simulated/cluster-helpers.ts'
+import { checkChurn } from './application-host-churn.ts'
+import { checkDetection, HOST_FAULTS, MINUTE_MS, startRingWithHosts } from './application-hosts.ts'
+import { diagnoseAt } from './doctor-helpers.ts'
 import {
   getRingEpoch,
   getRingRecord,
@@ -17,7 +17,7 @@ import {
   partitionHosts,
   startJoiningHost,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 test('hosts that are replaced all the time leave no trace', async () => {
   await expect(checkChurn(1, 20, 8)).resolves.toBeUndefined()

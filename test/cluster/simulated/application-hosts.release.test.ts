@@ -1,7 +1,7 @@
 /** Application hosts at the sizes that the manual names. */
 import { expect, test } from '@jest/globals'
-import { checkChurn } from './application-host-churn.js'
-import { checkDetection, HOST_FAULTS } from './application-hosts.js'
+import { checkChurn } from './application-host-churn.ts'
+import { checkDetection, HOST_FAULTS } from './application-hosts.ts'
 
 test('200 hosts, of which 20 are replaced each minute, leave no trace on three members with rows in an hour', async () => {
   await expect(checkChurn(1, 200, 60)).resolves.toBeUndefined()

@@ -1,13 +1,13 @@
 /** A simulated ring with application hosts, whose names begin with `web`. */
 import { expect } from '@jest/globals'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { WorldOptions } from '../../../simulations/engine/world.js'
-import { at } from '../../../src/base/assert.js'
-import { Random } from '../../../src/base/random.js'
-import { Node } from '../../../src/node/node.js'
-import { findEvents } from '../../gossip/simulated/cluster-helpers.js'
-import { bootstrapCluster, createShopKeyspace } from './ring-helpers.js'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { WorldOptions } from '../../../simulations/engine/world.ts'
+import { at } from '../../../src/base/assert.ts'
+import { Random } from '../../../src/base/random.ts'
+import { Node } from '../../../src/node/node.ts'
+import { findEvents } from '../../gossip/simulated/cluster-helpers.ts'
+import { bootstrapCluster, createShopKeyspace } from './ring-helpers.ts'
 
 export const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS

@@ -2,11 +2,11 @@
  * Regression tests for the changes that nodes request by themselves, after outages and partitions.
  */
 import { describe, expect, test } from '@jest/globals'
-import { withDefaults } from '../../../src/base/settings.js'
-import { Node } from '../../../src/node/node.js'
-import { ringSettings } from '../../../src/cluster/ring-settings.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
+import { withDefaults } from '../../../src/base/settings.ts'
+import { Node } from '../../../src/node/node.ts'
+import { ringSettings } from '../../../src/cluster/ring-settings.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
 import {
   bootstrapCluster,
   healPartition,
@@ -18,9 +18,9 @@ import {
   getRingRecord,
   getRingView,
   waitForRingRecord,
-} from './ring-helpers.js'
-import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
-import { diagnoseAt } from './doctor-helpers.js'
+} from './ring-helpers.ts'
+import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
+import { diagnoseAt } from './doctor-helpers.ts'
 
 const SECOND = 1000
 const MINUTE = 60_000

@@ -1,10 +1,10 @@
 /** Tests batches in a simulated cluster. The test itself finishes each stream. */
 import { expect, test } from '@jest/globals'
-import { withDefaults } from '../../../src/base/settings.js'
-import { Node } from '../../../src/node/node.js'
-import { ringSettings } from '../../../src/cluster/ring-settings.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.js'
+import { withDefaults } from '../../../src/base/settings.ts'
+import { Node } from '../../../src/node/node.ts'
+import { ringSettings } from '../../../src/cluster/ring-settings.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.ts'
 import {
   bootstrapCluster,
   createShopKeyspace,
@@ -15,7 +15,7 @@ import {
   startJoiningHost,
   submitChange,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 const SETTINGS = withDefaults(ringSettings, { joiningNodeTimeout: 8000 })
 

@@ -1,12 +1,12 @@
 /** Tests what the agents of a ring learn through gossip-only members, and what they must not. */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import { SELF } from '../../../src/gossip/table/members.js'
-import type { Rumor } from '../../../src/gossip/wire/member-update.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { hasGossipConverged, nth } from '../../gossip/simulated/cluster-helpers.js'
-import { encodeCraftedMessage } from '../../gossip/simulated/crafted-messages.js'
-import { bootstrapCluster } from './ring-helpers.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { SELF } from '../../../src/gossip/table/members.ts'
+import type { Rumor } from '../../../src/gossip/wire/member-update.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { hasGossipConverged, nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { encodeCraftedMessage } from '../../gossip/simulated/crafted-messages.ts'
+import { bootstrapCluster } from './ring-helpers.ts'
 
 function createMixedCluster(memberCount: number) {
   const { world, hosts } = bootstrapCluster(3, { seed: 1 })

@@ -1,14 +1,14 @@
 /** Tests that failing links and pauses make only their own nodes unstable, in the view of every node. */
 import { expect, test } from '@jest/globals'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { getRecentObservations } from '../../../simulations/swarm/ring/simulated-parts/data-agent.js'
-import { assertDefined, at } from '../../../src/base/assert.js'
-import type { Millis } from '../../../src/base/machine.js'
-import { findStopObjections } from '../../../src/reports/stop-safety.js'
-import { checkUnstableMembers } from '../../../src/reports/suspected.js'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { getRecentObservations } from '../../../simulations/swarm/ring/simulated-parts/data-agent.ts'
+import { assertDefined, at } from '../../../src/base/assert.ts'
+import type { Millis } from '../../../src/base/machine.ts'
+import { findStopObjections } from '../../../src/reports/stop-safety.ts'
+import { checkUnstableMembers } from '../../../src/reports/suspected.ts'
 
 /** Disturbs the named nodes often enough to make them unstable. */
 type Trouble = (world: World, nodes: string[]) => void

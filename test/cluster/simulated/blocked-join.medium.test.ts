@@ -3,19 +3,19 @@
  * is removed.
  */
 import { expect, test } from '@jest/globals'
-import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.ts'
 import {
   bootstrapCluster,
   startJoiningHost,
   createShopKeyspace,
   getRingRecord,
   getRingView,
-} from './ring-helpers.js'
-import { FINDINGS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import { createFinding } from '../../../src/reports/finding.js'
-import { encodeFindings } from '../../../src/reports/findings-metadata.js'
-import { diagnoseAt } from './doctor-helpers.js'
-import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
+} from './ring-helpers.ts'
+import { FINDINGS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
+import { createFinding } from '../../../src/reports/finding.ts'
+import { encodeFindings } from '../../../src/reports/findings-metadata.ts'
+import { diagnoseAt } from './doctor-helpers.ts'
+import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 
 /**
  * Creates a ring in which a join is blocked because n3 is down and holds the only replica of some

@@ -3,13 +3,13 @@
  * node.
  */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import { Random } from '../../../src/base/random.js'
-import { encodeRingMessage } from '../../../src/cluster/changes/wire/message.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { sample } from '../../harness/soak.js'
-import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { Random } from '../../../src/base/random.ts'
+import { encodeRingMessage } from '../../../src/cluster/changes/wire/message.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { sample } from '../../harness/soak.ts'
+import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 import {
   getRingEpoch,
   bootstrapCluster,
@@ -19,7 +19,7 @@ import {
   getRingRecord,
   getRingView,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 describe('ring bootstrap', () => {
   test.each([1, 2, 3, 5, 12])('with %i nodes quickly creates a single ring', (count) => {

@@ -1,15 +1,15 @@
 /** The stop check, `moves` and the doctor agree on whether a change can proceed. */
 import { expect, test } from '@jest/globals'
-import { World } from '../../../simulations/engine/world.js'
-import { createMovesReport } from '../../../src/agent/api/moves-report.js'
-import { BUILD_METADATA_KEY, STREAMING_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import { encodeStreamProgress } from '../../../src/cluster/changes/wire/streaming-metadata.js'
-import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
-import { encodeBuild } from '../../../src/cluster/changes/wire/build-metadata.js'
-import { findStopObjections } from '../../../src/reports/stop-safety.js'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
+import { World } from '../../../simulations/engine/world.ts'
+import { createMovesReport } from '../../../src/agent/api/moves-report.ts'
+import { BUILD_METADATA_KEY, STREAMING_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
+import { encodeStreamProgress } from '../../../src/cluster/changes/wire/streaming-metadata.ts'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
+import { encodeBuild } from '../../../src/cluster/changes/wire/build-metadata.ts'
+import { findStopObjections } from '../../../src/reports/stop-safety.ts'
+import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import { createVirtualAgentSources } from '../../agent/virtual-agent.ts'
 import {
   NOW,
   allMembers,
@@ -17,9 +17,9 @@ import {
   createMember,
   createRingView,
   fourNodeRing,
-} from '../views.js'
-import { diagnoseAt } from './doctor-helpers.js'
-import { getRingRecord, submitChange, waitForRingRecord } from './ring-helpers.js'
+} from '../views.ts'
+import { diagnoseAt } from './doctor-helpers.ts'
+import { getRingRecord, submitChange, waitForRingRecord } from './ring-helpers.ts'
 
 /** Starts a ring in which every node replicates everything, and a join that never finishes streaming. */
 function startJoin(size: number) {

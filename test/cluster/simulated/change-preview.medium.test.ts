@@ -1,23 +1,23 @@
 /** Every change passes the same checks of racks, dead nodes and disk space. */
 import { expect, test } from '@jest/globals'
 import * as v from 'valibot'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { serveChange } from '../../../src/agent/api/changes.js'
-import { serveDatacenterRemoval } from '../../../src/agent/api/datacenter-removal.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { changeSchemas } from '../../../src/client/change-schemas.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { serveChange } from '../../../src/agent/api/changes.ts'
+import { serveDatacenterRemoval } from '../../../src/agent/api/datacenter-removal.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { changeSchemas } from '../../../src/client/change-schemas.ts'
 import {
   LOAD_METADATA_KEY,
   REPLICA_STATE_METADATA_KEY,
   STORE_KIND_METADATA_KEY,
-} from '../../../src/base/metadata-keys.js'
-import { encodeLoad } from '../../../src/cluster/changes/wire/load-metadata.js'
-import { encodeReplicaState } from '../../../src/reports/replica-state.js'
-import { formatReplicationOption, networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
-import { diagnoseAt } from './doctor-helpers.js'
+} from '../../../src/base/metadata-keys.ts'
+import { encodeLoad } from '../../../src/cluster/changes/wire/load-metadata.ts'
+import { encodeReplicaState } from '../../../src/reports/replica-state.ts'
+import { formatReplicationOption, networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import { createVirtualAgentSources } from '../../agent/virtual-agent.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { diagnoseAt } from './doctor-helpers.ts'
 import {
   getRingEpoch,
   getRingRecord,
@@ -25,7 +25,7 @@ import {
   listRingMembers,
   submitChange,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 const DETECTION_MS = 15_000
 const AUTO_REPLACE_MS = 400_000

@@ -1,7 +1,7 @@
 /** Bootstraps a simulated ring that spans several datacenters. */
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World, type WorldOptions } from '../../../simulations/engine/world.js'
-import { getRingEpoch } from './ring-helpers.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World, type WorldOptions } from '../../../simulations/engine/world.ts'
+import { getRingEpoch } from './ring-helpers.ts'
 
 export interface DatacenterCluster {
   readonly world: World

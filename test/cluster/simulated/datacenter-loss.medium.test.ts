@@ -1,17 +1,17 @@
 /** Locks and ring changes keep working, without an operator, after one of three datacenters fails. */
 import { expect, test } from '@jest/globals'
-import type { World } from '../../../simulations/engine/world.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
-import { LockClients } from './lock-clients.js'
+import type { World } from '../../../simulations/engine/world.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { LockClients } from './lock-clients.ts'
 import {
   bootstrapCluster,
   getRingRecord,
   listRingMembers,
   submitChange,
   waitForRingRecord,
-} from './ring-helpers.js'
-import { diagnoseAt } from './doctor-helpers.js'
+} from './ring-helpers.ts'
+import { diagnoseAt } from './doctor-helpers.ts'
 
 const RECOVERY_LIMIT_MS = 15_000
 

@@ -1,12 +1,12 @@
 /** Tests misspelled and retired datacenter names on each path that takes one. */
 import { expect, test } from '@jest/globals'
-import { World } from '../../../simulations/engine/world.js'
-import { normalizeReplication, parseKeyspace } from '../../../src/cluster/keyspace.js'
-import { getTokenRing } from '../../../src/cluster/plan/layout.js'
-import { getPlacement } from '../../../src/ring/placement.js'
-import { formatReplicationOption, networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { findPlacementWarnings } from '../../../src/ring/warnings.js'
-import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.js'
+import { World } from '../../../simulations/engine/world.ts'
+import { normalizeReplication, parseKeyspace } from '../../../src/cluster/keyspace.ts'
+import { getTokenRing } from '../../../src/cluster/plan/layout.ts'
+import { getPlacement } from '../../../src/ring/placement.ts'
+import { formatReplicationOption, networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import { findPlacementWarnings } from '../../../src/ring/warnings.ts'
+import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.ts'
 import {
   bootstrapCluster,
   createShopKeyspace,
@@ -14,8 +14,8 @@ import {
   listRingMembers,
   submitChange,
   waitForRingRecord,
-} from './ring-helpers.js'
-import { diagnoseAt } from './doctor-helpers.js'
+} from './ring-helpers.ts'
+import { diagnoseAt } from './doctor-helpers.ts'
 
 function startHostIn(world: World, name: string, dc: string): void {
   const host = world.add(name, { dc })

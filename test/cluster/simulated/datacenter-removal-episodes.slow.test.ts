@@ -1,12 +1,12 @@
 /** Runs the ring swarm's datacenter removal on rings without rows, where a seed is cheap. */
 import { expect, test } from '@jest/globals'
-import { runRemovalEpisode } from '../../../simulations/swarm/ring/datacenter-removal/removal-episode.js'
-import { Random } from '../../../src/base/random.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { seeds } from '../../harness/soak.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
-import { bootstrapDatacenters } from './datacenter-helpers.js'
-import { submitChange, waitForRingRecord } from './ring-helpers.js'
+import { runRemovalEpisode } from '../../../simulations/swarm/ring/datacenter-removal/removal-episode.ts'
+import { Random } from '../../../src/base/random.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import { seeds } from '../../harness/soak.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { bootstrapDatacenters } from './datacenter-helpers.ts'
+import { submitChange, waitForRingRecord } from './ring-helpers.ts'
 
 const TOPOLOGIES: readonly Readonly<Record<string, number>>[] = [
   { dc1: 2, dc2: 2 },

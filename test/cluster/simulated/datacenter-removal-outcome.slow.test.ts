@@ -1,14 +1,14 @@
 /** A datacenter removal does what its dry run said or nothing, and every node learns of it. */
 import { expect, test } from '@jest/globals'
-import { removeDatacenter } from '../../../simulations/swarm/ring/datacenter-removal/removal-episode.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { recoverRing } from '../../../src/cluster/changes/recovery/recovery.js'
-import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
-import { formatReplicationOption, networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
-import { bootstrapDatacenters, type DatacenterCluster } from './datacenter-helpers.js'
+import { removeDatacenter } from '../../../simulations/swarm/ring/datacenter-removal/removal-episode.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { recoverRing } from '../../../src/cluster/changes/recovery/recovery.ts'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.ts'
+import { formatReplicationOption, networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { bootstrapDatacenters, type DatacenterCluster } from './datacenter-helpers.ts'
 import {
   getRingRecord,
   healPartition,
@@ -16,7 +16,7 @@ import {
   partitionHosts,
   submitChange,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 const DETECTION_MS = 15_000
 const STREAMING_MS = 20_000

@@ -1,23 +1,23 @@
 /** The removal of a permanently lost datacenter, with and without a surviving ring quorum. */
 import { expect, test } from '@jest/globals'
-import { restoreRing } from '../../../src/cluster/changes/wire/durable-ring.js'
-import { removeDatacenter } from '../../../simulations/swarm/ring/datacenter-removal/removal-episode.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { serveChange } from '../../../src/agent/api/changes.js'
-import { serveDatacenterRemoval } from '../../../src/agent/api/datacenter-removal.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { planDatacenterRemoval } from '../../../src/cluster/changes/recovery/datacenter-removal.js'
-import { getKeyspaceLabel } from '../../../src/cluster/record/record.js'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import { ClusterView } from '../../../src/features/kv/core/cluster-view.js'
-import { findRoundRejection } from '../../../src/features/kv/core/repair/round-admission.js'
-import { computeRepairSegments } from '../../../src/features/kv/core/repair/segment.js'
-import { formatReplicationOption, networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
-import { getGossipView, nth } from '../../gossip/simulated/cluster-helpers.js'
-import { bootstrapDatacenters, type DatacenterCluster } from './datacenter-helpers.js'
-import { diagnoseAt } from './doctor-helpers.js'
-import { LockClients } from './lock-clients.js'
+import { restoreRing } from '../../../src/cluster/changes/wire/durable-ring.ts'
+import { removeDatacenter } from '../../../simulations/swarm/ring/datacenter-removal/removal-episode.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { serveChange } from '../../../src/agent/api/changes.ts'
+import { serveDatacenterRemoval } from '../../../src/agent/api/datacenter-removal.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { planDatacenterRemoval } from '../../../src/cluster/changes/recovery/datacenter-removal.ts'
+import { getKeyspaceLabel } from '../../../src/cluster/record/record.ts'
+import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
+import { ClusterView } from '../../../src/features/kv/core/cluster-view.ts'
+import { findRoundRejection } from '../../../src/features/kv/core/repair/round-admission.ts'
+import { computeRepairSegments } from '../../../src/features/kv/core/repair/segment.ts'
+import { formatReplicationOption, networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import { createVirtualAgentSources } from '../../agent/virtual-agent.ts'
+import { getGossipView, nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { bootstrapDatacenters, type DatacenterCluster } from './datacenter-helpers.ts'
+import { diagnoseAt } from './doctor-helpers.ts'
+import { LockClients } from './lock-clients.ts'
 import {
   getRingRecord,
   getRingView,
@@ -26,7 +26,7 @@ import {
   partitionHosts,
   submitChange,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 const DETECTION_MS = 15_000
 

@@ -3,17 +3,17 @@
  * a removal unblocks movements that wait for it, and a joining node that dies while streaming is
  * cancelled.
  */
-import { createAdvice } from '../../../src/base/advice.js'
+import { createAdvice } from '../../../src/base/advice.ts'
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import { previewChange } from '../../../src/cluster/changes/preview/preview.js'
-import { recoverRing } from '../../../src/cluster/changes/recovery/recovery.js'
-import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
-import type { RingChange } from '../../../src/cluster/change-request.js'
-import { listRecoverySteps } from '../../../src/cluster/recovery-advice.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { previewChange } from '../../../src/cluster/changes/preview/preview.ts'
+import { recoverRing } from '../../../src/cluster/changes/recovery/recovery.ts'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.ts'
+import type { RingChange } from '../../../src/cluster/change-request.ts'
+import { listRecoverySteps } from '../../../src/cluster/recovery-advice.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
 import {
   bootstrapCluster,
   submitChange,
@@ -24,8 +24,8 @@ import {
   getRingView,
   waitForRingRecord,
   type BootstrappedCluster,
-} from './ring-helpers.js'
-import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
+} from './ring-helpers.ts'
+import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 
 /** Long enough for a crashed node to be marked down. */
 const DETECTION_MS = 8000

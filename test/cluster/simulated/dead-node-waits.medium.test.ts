@@ -1,12 +1,12 @@
 /** Ring changes and voters while dead nodes stay dead. */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { findRingMember } from '../../../src/cluster/record/record.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.js'
-import { bootstrapDatacenters } from './datacenter-helpers.js'
-import { diagnoseAt } from './doctor-helpers.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { findRingMember } from '../../../src/cluster/record/record.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { bootstrapDatacenters } from './datacenter-helpers.ts'
+import { diagnoseAt } from './doctor-helpers.ts'
 import {
   bootstrapCluster,
   createShopKeyspace,
@@ -16,7 +16,7 @@ import {
   startJoiningHost,
   submitChange,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 /** Streams never finish by themselves here: n5 is still joining when n3 dies. */
 function createJoinThatNeedsDeadNode() {

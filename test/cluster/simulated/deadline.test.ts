@@ -3,8 +3,8 @@
  * file checks the cached value against a full recomputation.
  */
 import { expect, test } from '@jest/globals'
-import { World } from '../../../simulations/engine/world.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
+import { World } from '../../../simulations/engine/world.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
 
 const SEED = 20_261_126
 

@@ -1,13 +1,13 @@
 /** Tests that a ring change which waits for a quiet moment also happens without one. */
 import { expect, test } from '@jest/globals'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
 import {
   bootstrapCluster,
   getRingEpoch,
   getRingRecord,
   submitChange,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 test('a steady stream of requests does not postpone the first of them', () => {
   const { world, hosts } = bootstrapCluster(1, { seed: 1 })

@@ -2,8 +2,8 @@
  * Tests what a decommissioned node learns and reports, including after a restart with its old data.
  */
 import { expect, test } from '@jest/globals'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import { assertDefined } from '../../../src/base/assert.js'
+import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
 import {
   bootstrapCluster,
   healPartition,
@@ -12,8 +12,8 @@ import {
   getRingRecord,
   getRingView,
   waitForRingRecord,
-} from './ring-helpers.js'
-import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
+} from './ring-helpers.ts'
+import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 
 test('a restarted decommissioned node reports that it left the ring and how to rejoin', () => {
   const { world, hosts } = bootstrapCluster(4, { seed: 1 })

@@ -1,19 +1,19 @@
 /** Discarding deleted tags never stops or delays a node's gossip, whatever its disk does. */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { MAX_DELETED_EXCESS_BYTES } from '../../../src/gossip/dissemination/node-metadata.js'
-import { MAX_NAME_BYTES } from '../../../src/gossip/identity.js'
-import { SELF } from '../../../src/gossip/table/members.js'
-import { metadataEntrySize } from '../../../src/gossip/wire/metadata-set.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { MAX_DELETED_EXCESS_BYTES } from '../../../src/gossip/dissemination/node-metadata.ts'
+import { MAX_NAME_BYTES } from '../../../src/gossip/identity.ts'
+import { SELF } from '../../../src/gossip/table/members.ts'
+import { metadataEntrySize } from '../../../src/gossip/wire/metadata-set.ts'
 import {
   findEvents,
   formCluster,
   hasGossipConverged,
   listMarkedDown,
   nth,
-} from '../../gossip/simulated/cluster-helpers.js'
+} from '../../gossip/simulated/cluster-helpers.ts'
 
 const settings = { maxMetadataBytes: 1024 }
 const tagKey = (number: number): string => `tag.${number}`.padEnd(MAX_NAME_BYTES, '-')

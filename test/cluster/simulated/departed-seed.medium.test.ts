@@ -1,8 +1,8 @@
 /** Tests how members treat a seed that is silent because it was decommissioned, or only stopped. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import { findEvents } from '../../gossip/simulated/cluster-helpers.js'
-import { bootstrapCluster, submitChange, waitForRingRecord } from './ring-helpers.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { findEvents } from '../../gossip/simulated/cluster-helpers.ts'
+import { bootstrapCluster, submitChange, waitForRingRecord } from './ring-helpers.ts'
 
 const minTombstoneAge = 60_000
 

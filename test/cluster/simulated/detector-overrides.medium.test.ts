@@ -1,20 +1,20 @@
 /** Tests the settings of the failure detector that the ring record holds. */
 import { describe, expect, test } from '@jest/globals'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { BASE_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
-import { planSettingChange } from '../../../src/cluster/plan/setting-changes.js'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { BASE_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
+import { planSettingChange } from '../../../src/cluster/plan/setting-changes.ts'
 import {
   deserializeNode,
   serializeNode,
-} from '../../../src/features/recording/core/node-snapshot.js'
-import type { DetectorSettings } from '../../../src/gossip/detector/detector-settings.js'
-import { Node } from '../../../src/node/node.js'
-import { findEvents, getGossipView, nth } from '../../gossip/simulated/cluster-helpers.js'
-import { startRingWithHosts } from './application-hosts.js'
-import { bootstrapCluster, getRingRecord, submitChange, waitForRingRecord } from './ring-helpers.js'
+} from '../../../src/features/recording/core/node-snapshot.ts'
+import type { DetectorSettings } from '../../../src/gossip/detector/detector-settings.ts'
+import { Node } from '../../../src/node/node.ts'
+import { findEvents, getGossipView, nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { startRingWithHosts } from './application-hosts.ts'
+import { bootstrapCluster, getRingRecord, submitChange, waitForRingRecord } from './ring-helpers.ts'
 
 const SEEDS = [1, 2, 3]
 const NO_VALUES = { phiThreshold: '', phiAcceptablePause: '', slowMemberTimeout: '' }

@@ -1,18 +1,18 @@
 /** Which rings of ephemeral nodes dissolve when they meet, and which must not. */
 import { expect, test } from '@jest/globals'
-import { WORK_STOP_MS } from '../../../src/cluster/lock-durations.js'
-import { Node } from '../../../src/node/node.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.js'
-import { LockClients } from './lock-clients.js'
+import { WORK_STOP_MS } from '../../../src/cluster/lock-durations.ts'
+import { Node } from '../../../src/node/node.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { LockClients } from './lock-clients.ts'
 import {
   getRingRecord,
   getRingView,
   healPartition,
   partitionHosts,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 /**
  * Adds the hosts of two rings, which cannot reach each other. The first host of each bootstraps it.

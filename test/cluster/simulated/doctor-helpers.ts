@@ -1,9 +1,9 @@
 /** Runs the doctor in the simulated cluster. */
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import type { Finding } from '../../../src/reports/finding.js'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { Finding } from '../../../src/reports/finding.ts'
+import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
 
 /** Returns what `murmur doctor` finds on this host. */
 export function diagnoseAt({ now }: World, host: VirtualHost): Finding<string>[] {

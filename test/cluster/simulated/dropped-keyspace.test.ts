@@ -1,7 +1,7 @@
 /** Tests that a range movement does not wait for the data of a dropped keyspace. */
 import { expect, test } from '@jest/globals'
-import { MoveNotifier } from '../../../src/cluster/changes/streaming/move-notifier.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
+import { MoveNotifier } from '../../../src/cluster/changes/streaming/move-notifier.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
 import {
   bootstrapCluster,
   submitChange,
@@ -10,8 +10,8 @@ import {
   getRingRecord,
   getRingView,
   waitForRingRecord,
-} from './ring-helpers.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
+} from './ring-helpers.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
 
 test('an external store is notified of the remaining stream tasks as keyspaces are dropped during a join', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 1, keepsData: true })

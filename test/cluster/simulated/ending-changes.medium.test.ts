@@ -3,30 +3,30 @@
  * The ring has five nodes in three racks, of which n2 and n5 are one.
  */
 import { describe, expect, test } from '@jest/globals'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import { World } from '../../../simulations/engine/world.js'
-import { serveChange } from '../../../src/agent/api/changes.js'
-import type { ParsedChangeBody } from '../../../src/agent/api/change-input.js'
-import { BUILD_METADATA_KEY, REQUESTS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { serveChange } from '../../../src/agent/api/changes.ts'
+import type { ParsedChangeBody } from '../../../src/agent/api/change-input.ts'
+import { BUILD_METADATA_KEY, REQUESTS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
 import {
   createChangeRequest,
   encodeChangeRequests,
   NO_AUTHOR,
-} from '../../../src/cluster/change-request.js'
-import { encodeBuild } from '../../../src/cluster/changes/wire/build-metadata.js'
-import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
-import { Node } from '../../../src/node/node.js'
-import { findChangeState } from '../../../src/reports/change-state.js'
-import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
-import { findEvents } from '../../gossip/simulated/cluster-helpers.js'
-import { diagnoseAt } from './doctor-helpers.js'
+} from '../../../src/cluster/change-request.ts'
+import { encodeBuild } from '../../../src/cluster/changes/wire/build-metadata.ts'
+import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
+import { Node } from '../../../src/node/node.ts'
+import { findChangeState } from '../../../src/reports/change-state.ts'
+import { createVirtualAgentSources } from '../../agent/virtual-agent.ts'
+import { findEvents } from '../../gossip/simulated/cluster-helpers.ts'
+import { diagnoseAt } from './doctor-helpers.ts'
 import {
   createShopKeyspace,
   getRingEpoch,
   getRingRecord,
   getRingView,
   listRingMembers,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 const STREAM_MS = 40_000
 const DETECTION_MS = 20_000

@@ -3,12 +3,12 @@
  * end up in one ring.
  */
 import { expect, test } from '@jest/globals'
-import { Node } from '../../../src/node/node.js'
-import type { RingRecord } from '../../../src/cluster/record/record.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { waitForRingRecord } from './ring-helpers.js'
-import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
+import { Node } from '../../../src/node/node.ts'
+import type { RingRecord } from '../../../src/cluster/record/record.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { waitForRingRecord } from './ring-helpers.ts'
+import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 
 /**
  * Nodes are ephemeral, except the host named `disk`.

@@ -4,19 +4,19 @@
  */
 import { deflateSync } from 'node:zlib'
 import { describe, expect, test } from '@jest/globals'
-import { Recording } from '../../../src/features/recording/agent/recording.js'
-import { HASH_BYTES, encodeSegmentHeader } from '../../../src/features/recording/agent/segment.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import type { Millis } from '../../../src/base/machine.js'
-import { WORK_STOP_MS } from '../../../src/cluster/lock-durations.js'
-import { Node } from '../../../src/node/node.js'
-import { serializeNode } from '../../../src/features/recording/core/node-snapshot.js'
-import type { RingRecord } from '../../../src/cluster/record/record.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { Replayer } from '../../../simulations/replay/replayer.js'
-import { createReplayReport } from '../../../simulations/replay/report.js'
-import { World } from '../../../simulations/engine/world.js'
-import { seeds } from '../../harness/soak.js'
+import { Recording } from '../../../src/features/recording/agent/recording.ts'
+import { HASH_BYTES, encodeSegmentHeader } from '../../../src/features/recording/agent/segment.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { Millis } from '../../../src/base/machine.ts'
+import { WORK_STOP_MS } from '../../../src/cluster/lock-durations.ts'
+import { Node } from '../../../src/node/node.ts'
+import { serializeNode } from '../../../src/features/recording/core/node-snapshot.ts'
+import type { RingRecord } from '../../../src/cluster/record/record.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { Replayer } from '../../../simulations/replay/replayer.ts'
+import { createReplayReport } from '../../../simulations/replay/report.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { seeds } from '../../harness/soak.ts'
 import {
   getRingEpoch,
   bootstrapCluster,
@@ -26,8 +26,8 @@ import {
   getRingRecord,
   getRingView,
   waitForRingRecord,
-} from './ring-helpers.js'
-import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
+} from './ring-helpers.ts'
+import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 
 /** Nodes are ephemeral unless the host name starts with `d`. */
 const createNode = (

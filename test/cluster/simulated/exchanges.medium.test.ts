@@ -1,11 +1,11 @@
 /** Follows the manual's procedure "Exchange a host" in a simulated ring of three. */
 import { expect, test } from '@jest/globals'
-import { withDefaults } from '../../../src/base/settings.js'
-import { listMoveParts } from '../../../src/cluster/record/batch.js'
-import { ringSettings } from '../../../src/cluster/ring-settings.js'
-import { Node } from '../../../src/node/node.js'
-import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.js'
-import { diagnoseAt } from './doctor-helpers.js'
+import { withDefaults } from '../../../src/base/settings.ts'
+import { listMoveParts } from '../../../src/cluster/record/batch.ts'
+import { ringSettings } from '../../../src/cluster/ring-settings.ts'
+import { Node } from '../../../src/node/node.ts'
+import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { diagnoseAt } from './doctor-helpers.ts'
 import {
   bootstrapCluster,
   createShopKeyspace,
@@ -15,7 +15,7 @@ import {
   startJoiningHost,
   submitChange,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 const SETTINGS = withDefaults(ringSettings, { joiningNodeTimeout: 30_000 })
 

@@ -3,7 +3,7 @@
  * caught up.
  */
 import { expect, test } from '@jest/globals'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
+import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
 import {
   bootstrapCluster,
   getRingEpoch,
@@ -12,8 +12,8 @@ import {
   createShopKeyspace,
   getRingView,
   waitForRingRecord,
-} from './ring-helpers.js'
-import { nth, getGossipView } from '../../gossip/simulated/cluster-helpers.js'
+} from './ring-helpers.ts'
+import { nth, getGossipView } from '../../gossip/simulated/cluster-helpers.ts'
 
 test('a movement waits until a majority of external stores serve its epoch', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 1, keepsData: true })

@@ -4,47 +4,47 @@
  * numbers in the messages of peers. The cluster may stall under them, but no node may throw.
  */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { MAX_VARINT } from '../../../src/base/bytes.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { MAX_VARINT } from '../../../src/base/bytes.ts'
 import {
   REQUESTS_METADATA_KEY,
   STORE_STATUS_METADATA_KEY,
-} from '../../../src/base/metadata-keys.js'
-import { Random } from '../../../src/base/random.js'
-import { withDefaults, type SettingDeclarations } from '../../../src/base/settings.js'
+} from '../../../src/base/metadata-keys.ts'
+import { Random } from '../../../src/base/random.ts'
+import { withDefaults, type SettingDeclarations } from '../../../src/base/settings.ts'
 import {
   createChangeRequest,
   createJoiningNode,
   encodeChangeRequests,
   type RingChange,
-} from '../../../src/cluster/change-request.js'
-import { decodeRingMessage, encodeRingMessage } from '../../../src/cluster/changes/wire/message.js'
-import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
-import { decodeRecord, encodeRecord } from '../../../src/cluster/record/record-codec.js'
-import { ringSettings } from '../../../src/cluster/ring-settings.js'
-import { fromReleasedPhi, PHI_CRASH_PROOF } from '../../../src/gossip/accusation.js'
-import { createIdentity } from '../../../src/gossip/identity.js'
-import { MEMBER_STATES } from '../../../src/gossip/precedence.js'
-import { protocolSettings } from '../../../src/gossip/protocol-settings.js'
+} from '../../../src/cluster/change-request.ts'
+import { decodeRingMessage, encodeRingMessage } from '../../../src/cluster/changes/wire/message.ts'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
+import { decodeRecord, encodeRecord } from '../../../src/cluster/record/record-codec.ts'
+import { ringSettings } from '../../../src/cluster/ring-settings.ts'
+import { fromReleasedPhi, PHI_CRASH_PROOF } from '../../../src/gossip/accusation.ts'
+import { createIdentity } from '../../../src/gossip/identity.ts'
+import { MEMBER_STATES } from '../../../src/gossip/precedence.ts'
+import { protocolSettings } from '../../../src/gossip/protocol-settings.ts'
 import {
   createMemberUpdate,
   WIRE_NUMBER_LIMIT,
   type Rumor,
-} from '../../../src/gossip/wire/member-update.js'
-import { decodeLockMessage, encodeLockMessage } from '../../../src/locks/lock-message.js'
-import { Node } from '../../../src/node/node.js'
+} from '../../../src/gossip/wire/member-update.ts'
+import { decodeLockMessage, encodeLockMessage } from '../../../src/locks/lock-message.ts'
+import { Node } from '../../../src/node/node.ts'
 import {
   encodeStoreStatus,
   findMemberStore,
   redactStoreAddresses,
-} from '../../../src/reports/store-metadata.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { encodeCraftedMessage } from '../../gossip/simulated/crafted-messages.js'
-import { sample } from '../../harness/soak.js'
-import { diagnoseAt } from './doctor-helpers.js'
-import { LockClients } from './lock-clients.js'
+} from '../../../src/reports/store-metadata.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import { encodeCraftedMessage } from '../../gossip/simulated/crafted-messages.ts'
+import { sample } from '../../harness/soak.ts'
+import { diagnoseAt } from './doctor-helpers.ts'
+import { LockClients } from './lock-clients.ts'
 import {
   bootstrapCluster,
   getRingEpoch,
@@ -53,7 +53,7 @@ import {
   partitionHosts,
   startJoiningHost,
   submitChange,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 /** The largest values that the fields of messages accept, and the smallest. */
 const EXTREMES = [

@@ -1,7 +1,7 @@
 /** Tests that temporary disk write failures block ring changes only until the disks recover. */
 import { expect, test } from '@jest/globals'
-import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
-import { World } from '../../../simulations/engine/world.js'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.ts'
+import { World } from '../../../simulations/engine/world.ts'
 import {
   getRingEpoch,
   bootstrapCluster,
@@ -14,8 +14,8 @@ import {
   getRingRecord,
   getRingView,
   waitForRingRecord,
-} from './ring-helpers.js'
-import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
+} from './ring-helpers.ts'
+import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 
 const drop = { kind: 'drop', name: 'shop' } as const
 

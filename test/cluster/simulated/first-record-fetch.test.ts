@@ -1,8 +1,8 @@
 /** Tests from whom, and how often, a new node requests the whole ring record. */
 import { expect, test } from '@jest/globals'
-import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.js'
-import type { Address } from '../../../src/base/machine.js'
-import { decodeRingMessage, isRingMessage } from '../../../src/cluster/changes/wire/message.js'
+import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.ts'
+import type { Address } from '../../../src/base/machine.ts'
+import { decodeRingMessage, isRingMessage } from '../../../src/cluster/changes/wire/message.ts'
 
 const MEMBERS = 3
 

@@ -1,8 +1,8 @@
 /** The bounds of `fleet-work.slow.test.ts` in a large fleet. */
 import { expect, test } from '@jest/globals'
-import { countMissingRows, cutPower } from '../../harness/fleet/operations.js'
-import { MIN_CORES_PER_AGENT, SimulatedFleet } from '../../harness/fleet/simulated-fleet.js'
-import { expectWithin, runStableSteps } from './fleet-work.js'
+import { countMissingRows, cutPower } from '../../harness/fleet/operations.ts'
+import { MIN_CORES_PER_AGENT, SimulatedFleet } from '../../harness/fleet/simulated-fleet.ts'
+import { expectWithin, runStableSteps } from './fleet-work.ts'
 
 test('99 agents that share a tenth of a core per agent do bounded work in each step that moves no range, and lose no row', async () => {
   const cores = 99 * MIN_CORES_PER_AGENT

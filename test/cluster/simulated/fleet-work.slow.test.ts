@@ -3,9 +3,9 @@
  * which all members publish may cause more metadata updates in a larger cluster.
  */
 import { expect, test } from '@jest/globals'
-import { countMissingRows, cutPower, decommission, join } from '../../harness/fleet/operations.js'
-import { MIN_CORES_PER_AGENT, SimulatedFleet } from '../../harness/fleet/simulated-fleet.js'
-import { expectWithin, runStableSteps } from './fleet-work.js'
+import { countMissingRows, cutPower, decommission, join } from '../../harness/fleet/operations.ts'
+import { MIN_CORES_PER_AGENT, SimulatedFleet } from '../../harness/fleet/simulated-fleet.ts'
+import { expectWithin, runStableSteps } from './fleet-work.ts'
 
 test.each([1, MIN_CORES_PER_AGENT])(
   '30 agents with %d cores each do bounded work in each step of a routine, and lose no row',

@@ -1,6 +1,6 @@
 /** The bounds on an agent's work that hold for a fleet of any size. */
 import { expect } from '@jest/globals'
-import { at } from '../../../src/base/assert.js'
+import { at } from '../../../src/base/assert.ts'
 import {
   changeSetting,
   createKeyspace,
@@ -8,8 +8,8 @@ import {
   importRows,
   restart,
   startAll,
-} from '../../harness/fleet/operations.js'
-import type { FleetResult, SimulatedFleet, Work } from '../../harness/fleet/simulated-fleet.js'
+} from '../../harness/fleet/operations.ts'
+import type { FleetResult, SimulatedFleet, Work } from '../../harness/fleet/simulated-fleet.ts'
 
 export function expectWithin({ seconds, work }: FleetResult, limits: Work): void {
   expect(seconds).toBeDefined()

@@ -1,7 +1,7 @@
 /** Tests that a ring whose agents have the least supported CPU time forms, and recovers from a zone's outage. */
 import { expect, test } from '@jest/globals'
-import { MIN_CORES_PER_AGENT, SimulatedFleet } from '../../harness/fleet/simulated-fleet.js'
-import { killZone, restartZone, setCut, startCold } from '../../harness/fleet/zone-events.js'
+import { MIN_CORES_PER_AGENT, SimulatedFleet } from '../../harness/fleet/simulated-fleet.ts'
+import { killZone, restartZone, setCut, startCold } from '../../harness/fleet/zone-events.ts'
 
 test('99 agents without a store and with a tenth of a core each form a ring in time, and recover from a partition and a zone outage without false down events (seed 1)', async () => {
   const fleet = new SimulatedFleet({

@@ -3,10 +3,10 @@
  * that was only cut off comes to no harm by that.
  */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import { World } from '../../../simulations/engine/world.js'
-import { Node } from '../../../src/node/node.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { Node } from '../../../src/node/node.ts'
 import {
   findEvents,
   getGossipView,
@@ -14,7 +14,7 @@ import {
   hasGossipConverged,
   listHostNames,
   nth,
-} from '../../gossip/simulated/cluster-helpers.js'
+} from '../../gossip/simulated/cluster-helpers.ts'
 
 const MIN_TOMBSTONE_AGE_MS = 20_000
 /** Covers the detection, the wait before a node is forgotten, and the life of its tombstone. */

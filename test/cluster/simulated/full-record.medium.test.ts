@@ -3,21 +3,21 @@
  * fits.
  */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import { encodeUtf8 } from '../../../src/base/utf8.js'
-import { encodeRingMessage } from '../../../src/cluster/changes/wire/message.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { encodeUtf8 } from '../../../src/base/utf8.ts'
+import { encodeRingMessage } from '../../../src/cluster/changes/wire/message.ts'
 import {
   NOTHING_RESTORED,
   ringKeys,
   encodeAcceptorState,
-} from '../../../src/cluster/changes/wire/durable-ring.js'
-import { getClusterId, type RingRecord } from '../../../src/cluster/record/record.js'
+} from '../../../src/cluster/changes/wire/durable-ring.ts'
+import { getClusterId, type RingRecord } from '../../../src/cluster/record/record.ts'
 import {
   decodeRecord,
   encodeRecord,
   exceedsDecoderLimits,
   type EncodedRecord,
-} from '../../../src/cluster/record/record-codec.js'
+} from '../../../src/cluster/record/record-codec.ts'
 import {
   getRingEpoch,
   bootstrapCluster,
@@ -27,8 +27,8 @@ import {
   getRingRecord,
   waitForRingRecord,
   type BootstrappedCluster,
-} from './ring-helpers.js'
-import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
+} from './ring-helpers.ts'
+import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 
 /** The largest number of settings that the record decoder accepts. */
 const MAX_SETTINGS = 4096

@@ -3,15 +3,15 @@
  * restart.
  */
 import { expect, test } from '@jest/globals'
-import type { World } from '../../../simulations/engine/world.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
+import type { World } from '../../../simulations/engine/world.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
 import {
   bootstrapCluster,
   submitChange,
   startJoiningHost,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 function makeChanges(world: World, hosts: readonly VirtualHost[], count: number): void {
   for (let i = 0; i < count; i++) {

@@ -3,10 +3,10 @@
  * fit one frame.
  */
 import { expect, test } from '@jest/globals'
-import { MAX_REQUESTS_PER_NODE } from '../../../src/cluster/change-request.js'
-import { SETTING_VALUE_BYTES } from '../../../src/cluster/record/fields.js'
-import { bootstrapCluster, submitChange, getRingView } from './ring-helpers.js'
-import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
+import { MAX_REQUESTS_PER_NODE } from '../../../src/cluster/change-request.ts'
+import { SETTING_VALUE_BYTES } from '../../../src/cluster/record/fields.ts'
+import { bootstrapCluster, submitChange, getRingView } from './ring-helpers.ts'
+import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 
 test('a ring decides on more requests than fit into one proposal', () => {
   const { world, hosts } = bootstrapCluster(32, { seed: 1 })

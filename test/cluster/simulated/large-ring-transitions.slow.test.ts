@@ -1,12 +1,12 @@
 /** Tests the upgrade and the online recovery of rings that use relays or chunks. */
 import { createHash } from 'node:crypto'
 import { expect, test } from '@jest/globals'
-import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { setSha256Implementation } from '../../../src/cluster/record/digest.js'
-import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
-import { isVoter } from '../../../src/cluster/record/record.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
+import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { setSha256Implementation } from '../../../src/cluster/record/digest.ts'
+import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
+import { isVoter } from '../../../src/cluster/record/record.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
 import {
   getRingEpoch,
   getRingRecord,
@@ -15,7 +15,7 @@ import {
   partitionHosts,
   submitChange,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 setSha256Implementation((bytes) => createHash('sha256').update(bytes).digest())
 

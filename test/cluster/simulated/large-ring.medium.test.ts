@@ -3,10 +3,10 @@
  * bench/large-rings/join.ts measures larger rings.
  */
 import { expect, test } from '@jest/globals'
-import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.js'
-import { sample } from '../../harness/soak.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
-import { getRingRecord, waitForRingRecord, listRecordedReasons } from './ring-helpers.js'
+import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.ts'
+import { sample } from '../../harness/soak.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { getRingRecord, waitForRingRecord, listRecordedReasons } from './ring-helpers.ts'
 
 const nodes = sample(100, 52)
 

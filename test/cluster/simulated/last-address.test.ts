@@ -1,11 +1,11 @@
 /** A member that has moved and is absent is shown at its last address, whatever gossip has forgotten. */
 import { expect, test } from '@jest/globals'
-import { injectDisturbance } from '../../../simulations/engine/disturbance.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { listKnownNodes } from '../../../src/agent/api/resolve-node.js'
-import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
-import { waitForRingRecord } from './ring-helpers.js'
+import { injectDisturbance } from '../../../simulations/engine/disturbance.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { listKnownNodes } from '../../../src/agent/api/resolve-node.ts'
+import { createVirtualAgentSources } from '../../agent/virtual-agent.ts'
+import { waitForRingRecord } from './ring-helpers.ts'
 
 const MIN_TOMBSTONE_AGE_MS = 60_000
 

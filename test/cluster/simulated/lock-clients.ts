@@ -1,8 +1,8 @@
 /** Test helper that acquires and releases locks in a simulated cluster. */
-import type { LockEvent } from '../../../src/locks/lock-event.js'
-import { isLockEvent } from '../../../src/locks/lock-event.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
+import type { LockEvent } from '../../../src/locks/lock-event.ts'
+import { isLockEvent } from '../../../src/locks/lock-event.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
 
 export interface RecordedLockEvent {
   readonly at: number

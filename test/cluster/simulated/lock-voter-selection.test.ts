@@ -1,9 +1,9 @@
 /** Tests how lock voters are chosen at bootstrap and reconfigured as members join and leave. */
 import { expect, test } from '@jest/globals'
-import { Node } from '../../../src/node/node.js'
-import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
-import type { RingRecord } from '../../../src/cluster/record/record.js'
-import { World } from '../../../simulations/engine/world.js'
+import { Node } from '../../../src/node/node.ts'
+import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
+import type { RingRecord } from '../../../src/cluster/record/record.ts'
+import { World } from '../../../simulations/engine/world.ts'
 import {
   bootstrapCluster,
   submitChange,
@@ -11,8 +11,8 @@ import {
   listRingMembers,
   getRingRecord,
   waitForRingRecord,
-} from './ring-helpers.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
+} from './ring-helpers.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
 
 const SEED = 3
 

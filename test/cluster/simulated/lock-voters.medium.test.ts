@@ -2,21 +2,21 @@
  * Tests locks on complete simulated nodes while the set of lock voters in the ring record changes.
  */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import { recoverRing } from '../../../src/cluster/changes/recovery/recovery.js'
-import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
-import { encodeLockMessage } from '../../../src/locks/lock-message.js'
-import { getClusterId, type RingRecord } from '../../../src/cluster/record/record.js'
-import { toBallotTime, toClockBallot } from '../../../src/locks/clock-ballot.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { recoverRing } from '../../../src/cluster/changes/recovery/recovery.ts'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.ts'
+import { encodeLockMessage } from '../../../src/locks/lock-message.ts'
+import { getClusterId, type RingRecord } from '../../../src/cluster/record/record.ts'
+import { toBallotTime, toClockBallot } from '../../../src/locks/clock-ballot.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
 import {
   bootstrapCluster,
   submitChange,
   startJoiningHost,
   waitForRingRecord,
-} from './ring-helpers.js'
-import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
+} from './ring-helpers.ts'
+import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 
 let lastRequestId = 0
 

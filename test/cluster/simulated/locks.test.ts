@@ -1,11 +1,11 @@
 /** Tests locks on complete nodes in the simulated network. */
 import { expect, jest, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import type { LockOutbox } from '../../../src/locks/lock-outbox.js'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import { bootstrapCluster, healPartition, partitionHosts } from './ring-helpers.js'
-import { LockClients } from './lock-clients.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { LockOutbox } from '../../../src/locks/lock-outbox.ts'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import { bootstrapCluster, healPartition, partitionHosts } from './ring-helpers.ts'
+import { LockClients } from './lock-clients.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
 
 const YEAR_MS = 365 * 86_400_000
 

@@ -1,8 +1,8 @@
 /** Only the entries that exist count against a node's metadata quota, however many it has deleted. */
 import { expect, test } from '@jest/globals'
-import { World } from '../../../simulations/engine/world.js'
-import { Random } from '../../../src/base/random.js'
-import { findEvents, listMarkedDown, nth } from '../../gossip/simulated/cluster-helpers.js'
+import { World } from '../../../simulations/engine/world.ts'
+import { Random } from '../../../src/base/random.ts'
+import { findEvents, listMarkedDown, nth } from '../../gossip/simulated/cluster-helpers.ts'
 
 const QUOTA_BYTES = 1024
 const ENTRY_OVERHEAD_BYTES = 16

@@ -1,9 +1,9 @@
 /** Tests where a member of a large ring fetches a record that it has missed. */
 import { expect, test } from '@jest/globals'
-import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.js'
-import { decodeRingMessage } from '../../../src/cluster/changes/wire/message.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
-import { getRingRecord } from './ring-helpers.js'
+import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.ts'
+import { decodeRingMessage } from '../../../src/cluster/changes/wire/message.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { getRingRecord } from './ring-helpers.ts'
 
 const MEMBERS = 66
 

@@ -1,17 +1,17 @@
 /** Tests what autoReplace does during the outage of several members, and how each of its holds ends. */
 import { describe, expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { Random } from '../../../src/base/random.js'
-import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { diagnoseAt } from './doctor-helpers.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { Random } from '../../../src/base/random.ts'
+import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import { diagnoseAt } from './doctor-helpers.ts'
 import {
   getRingRecord,
   listRecordedReasons,
   submitChange,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 const SECOND = 1000
 const AUTO_REPLACE = { autoReplace: 'true', autoReplaceAfter: '300', autoRebalance: 'false' }

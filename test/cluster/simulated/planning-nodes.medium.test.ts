@@ -1,8 +1,8 @@
 /** Tests which nodes run the planner, which takes long because it allocates tokens. */
 import { afterEach, expect, jest, test } from '@jest/globals'
-import { RequestSelector } from '../../../src/cluster/changes/proposals/request-selector.js'
-import { isVoter } from '../../../src/cluster/record/record.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
+import { RequestSelector } from '../../../src/cluster/changes/proposals/request-selector.ts'
+import { isVoter } from '../../../src/cluster/record/record.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
 import {
   bootstrapCluster,
   createShopKeyspace,
@@ -10,7 +10,7 @@ import {
   getRingView,
   startJoiningHost,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 afterEach(() => {
   jest.restoreAllMocks()

@@ -1,15 +1,15 @@
 /** Tests that a costly batch of joins never keeps a node busy for long, and still completes. */
 import { afterEach, expect, jest, test } from '@jest/globals'
-import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.js'
-import { runTimedStreams } from '../../../simulations/engine/timed-streams.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { Random } from '../../../src/base/random.js'
-import { createChangeRequest, type ChangeRequest } from '../../../src/cluster/change-request.js'
-import { AllocationScheduler } from '../../../src/cluster/changes/proposals/allocation-scheduler.js'
-import { decodeRingMessage } from '../../../src/cluster/changes/wire/message.js'
-import { Node } from '../../../src/node/node.js'
-import { TokenPlacer } from '../../../src/ring/token-placer.js'
-import { hostIdFor } from '../fixture.js'
+import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.ts'
+import { runTimedStreams } from '../../../simulations/engine/timed-streams.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { Random } from '../../../src/base/random.ts'
+import { createChangeRequest, type ChangeRequest } from '../../../src/cluster/change-request.ts'
+import { AllocationScheduler } from '../../../src/cluster/changes/proposals/allocation-scheduler.ts'
+import { decodeRingMessage } from '../../../src/cluster/changes/wire/message.ts'
+import { Node } from '../../../src/node/node.ts'
+import { TokenPlacer } from '../../../src/ring/token-placer.ts'
+import { hostIdFor } from '../fixture.ts'
 
 const MEMBERS = 6
 const TOKENS = 64

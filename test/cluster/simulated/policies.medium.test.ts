@@ -1,8 +1,8 @@
 /** Tests the automatic policies in the cluster configuration: autoReplace and autoRebalance. */
 import { describe, expect, test } from '@jest/globals'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { World } from '../../../simulations/engine/world.js'
-import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 import {
   getRingEpoch,
   submitChange,
@@ -13,7 +13,7 @@ import {
   getRingView,
   waitForRingRecord,
   listRecordedReasons,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 /**
  * Bootstraps a ring with a keyspace and the given settings. The default is eight nodes in four

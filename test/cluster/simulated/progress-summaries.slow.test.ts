@@ -3,18 +3,18 @@
  * fails, no node may overestimate a peer, and every node must eventually know the truth.
  */
 import { describe, expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { createInitialRecord, rackForIndex } from '../../../simulations/engine/preloaded-ring.js'
-import { World } from '../../../simulations/engine/world.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { CLEANED_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import { Random } from '../../../src/base/random.js'
-import { SUMMARY_TIMEOUT_MS } from '../../../src/cluster/changes/streaming/progress-reporter.js'
-import { restoreRing, ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
-import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
-import { isVoter } from '../../../src/cluster/record/record.js'
-import { decodeEpoch, encodeEpoch } from '../../../src/cluster/changes/wire/ring-metadata.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { createInitialRecord, rackForIndex } from '../../../simulations/engine/preloaded-ring.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { CLEANED_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
+import { Random } from '../../../src/base/random.ts'
+import { SUMMARY_TIMEOUT_MS } from '../../../src/cluster/changes/streaming/progress-reporter.ts'
+import { restoreRing, ringKeys } from '../../../src/cluster/changes/wire/durable-ring.ts'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
+import { isVoter } from '../../../src/cluster/record/record.ts'
+import { decodeEpoch, encodeEpoch } from '../../../src/cluster/changes/wire/ring-metadata.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
 import {
   getRingEpoch,
   getRingRecord,
@@ -23,7 +23,7 @@ import {
   partitionHosts,
   submitChange,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 const NODES = 52
 /** Long enough for a cleanup, for the timeout of its report, and for gossip after that. */

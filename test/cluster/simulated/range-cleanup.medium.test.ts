@@ -3,14 +3,14 @@
  * owners know the new ring, and the grace period has passed.
  */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import type { ObsoleteRange } from '../../../src/cluster/ring-event.js'
-import { Placement } from '../../../src/ring/placement.js'
-import { rangeContains } from '../../../src/ring/range.js'
-import { tokenOf } from '../../../src/ring/token.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { ObsoleteRange } from '../../../src/cluster/ring-event.ts'
+import { Placement } from '../../../src/ring/placement.ts'
+import { rangeContains } from '../../../src/ring/range.ts'
+import { tokenOf } from '../../../src/ring/token.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
 import {
   bootstrapCluster,
   healPartition,
@@ -20,7 +20,7 @@ import {
   partitionHosts,
   getRingRecord,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 /** Returns the obsolete ranges most recently announced to each host for the given epoch. */
 function findObsoleteRanges(world: World, epoch: number): Map<string, readonly ObsoleteRange[]> {

@@ -1,18 +1,18 @@
 /** Tests how ring records travel between nodes: as deltas, whole, or in chunks. */
 import { createHash } from 'node:crypto'
 import { expect, test } from '@jest/globals'
-import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { assertDefined } from '../../../src/base/assert.js'
+import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
 import {
   decodeRingMessage,
   encodeRingMessage,
   isRingMessage,
-} from '../../../src/cluster/changes/wire/message.js'
-import { setSha256Implementation } from '../../../src/cluster/record/digest.js'
-import { MAX_RECORD_BYTES, MAX_RING_MESSAGE_BYTES } from '../../../src/cluster/record/fields.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
-import { getRingEpoch, startJoiningHost, submitChange, waitForRingRecord } from './ring-helpers.js'
+} from '../../../src/cluster/changes/wire/message.ts'
+import { setSha256Implementation } from '../../../src/cluster/record/digest.ts'
+import { MAX_RECORD_BYTES, MAX_RING_MESSAGE_BYTES } from '../../../src/cluster/record/fields.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { getRingEpoch, startJoiningHost, submitChange, waitForRingRecord } from './ring-helpers.ts'
 
 setSha256Implementation((bytes) => createHash('sha256').update(bytes).digest())
 

@@ -3,11 +3,11 @@
  * other nodes are banned.
  */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
-import { recoverRing } from '../../../src/cluster/changes/recovery/recovery.js'
-import { seeds } from '../../harness/soak.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.ts'
+import { recoverRing } from '../../../src/cluster/changes/recovery/recovery.ts'
+import { seeds } from '../../harness/soak.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
 import {
   getRingEpoch,
   bootstrapCluster,
@@ -15,7 +15,7 @@ import {
   listRingMembers,
   getRingRecord,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 test.each(seeds(1, 2))(
   'two recovered survivors of five continue as the ring, and the other three cannot rejoin (seed %i)',

@@ -3,15 +3,15 @@
  * soon as the previous one claims to be back, so any premature claim costs the ring its quorum.
  */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import type { Node } from '../../../src/node/node.js'
-import { sample } from '../../harness/soak.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { Node } from '../../../src/node/node.ts'
+import { sample } from '../../harness/soak.ts'
 import {
   bootstrapCluster,
   listRingMembers,
   getRingRecord,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 const POLL_INTERVAL_MS = 0.25
 

@@ -4,11 +4,11 @@
  * fencing tokens increase even across rings, and that all instances end up in one ring.
  */
 import { expect, test } from '@jest/globals'
-import { Random } from '../../../src/base/random.js'
-import { Node } from '../../../src/node/node.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { sample } from '../../harness/soak.js'
+import { Random } from '../../../src/base/random.ts'
+import { Node } from '../../../src/node/node.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { sample } from '../../harness/soak.ts'
 
 const STEPS = 12
 /**

@@ -3,7 +3,7 @@
  * settings. A batch that was rolled back for a dead node otherwise starts again before its removal.
  */
 import { describe, expect, test } from '@jest/globals'
-import { findEvents } from '../../gossip/simulated/cluster-helpers.js'
+import { findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 import {
   bootstrapCluster,
   createShopKeyspace,
@@ -12,7 +12,7 @@ import {
   listRingMembers,
   startJoiningHost,
   submitChange,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 const STREAM_MS = 20_000
 const SETTLE_MS = 300_000

@@ -3,14 +3,14 @@
  * full restart a few seconds ago.
  */
 import { expect, test } from '@jest/globals'
-import { nth, getGossipView } from '../../gossip/simulated/cluster-helpers.js'
+import { nth, getGossipView } from '../../gossip/simulated/cluster-helpers.ts'
 import {
   bootstrapCluster,
   submitChange,
   listRingMembers,
   getRingRecord,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 test('a member that never returned after a full restart can be removed by host ID', () => {
   const { world, hosts } = bootstrapCluster(4, { seed: 1 })

@@ -4,12 +4,12 @@
  * other event may cause more than repair at its steady pace.
  */
 import { expect, test } from '@jest/globals'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import { isDataFrame } from '../../../simulations/swarm/ring/simulated-parts/frames.js'
-import { at } from '../../../src/base/assert.js'
-import type { Millis } from '../../../src/base/machine.js'
-import { REPAIR_METHOD } from '../../../src/features/kv/core/repair/repair-service.js'
-import { createRepairStatus } from '../../../src/reports/repair-status.js'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import { isDataFrame } from '../../../simulations/swarm/ring/simulated-parts/frames.ts'
+import { at } from '../../../src/base/assert.ts'
+import type { Millis } from '../../../src/base/machine.ts'
+import { REPAIR_METHOD } from '../../../src/features/kv/core/repair/repair-service.ts'
+import { createRepairStatus } from '../../../src/reports/repair-status.ts'
 import {
   changeSetting,
   createKeyspace,
@@ -18,9 +18,9 @@ import {
   join,
   restart,
   startAll,
-} from '../../harness/fleet/operations.js'
-import { SimulatedFleet } from '../../harness/fleet/simulated-fleet.js'
-import { killZone, restartZone } from '../../harness/fleet/zone-events.js'
+} from '../../harness/fleet/operations.ts'
+import { SimulatedFleet } from '../../harness/fleet/simulated-fleet.ts'
+import { killZone, restartZone } from '../../harness/fleet/zone-events.ts'
 
 const AGENTS = 6
 const STEADY_GAP_MS: Millis = 20_000

@@ -1,9 +1,9 @@
 /** Tests what an operator is told about a replacement that is queued, or no longer possible. */
 import { expect, test } from '@jest/globals'
-import type { World } from '../../../simulations/engine/world.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { adviseOnDownMembers } from '../../../src/reports/outage.js'
-import { findEvents } from '../../gossip/simulated/cluster-helpers.js'
+import type { World } from '../../../simulations/engine/world.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { adviseOnDownMembers } from '../../../src/reports/outage.ts'
+import { findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 import {
   bootstrapCluster,
   createShopKeyspace,
@@ -12,7 +12,7 @@ import {
   startJoiningHost,
   submitChange,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 const DETECTION_MS = 15_000
 

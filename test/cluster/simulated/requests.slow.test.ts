@@ -3,13 +3,13 @@
  * event that the requesting agent emits if it ends without a decision.
  */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import { restoreRing } from '../../../src/cluster/changes/wire/durable-ring.js'
-import { MAX_REQUESTS_PER_NODE } from '../../../src/cluster/change-request.js'
-import type { RingChange } from '../../../src/cluster/change-request.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { restoreRing } from '../../../src/cluster/changes/wire/durable-ring.ts'
+import { MAX_REQUESTS_PER_NODE } from '../../../src/cluster/change-request.ts'
+import type { RingChange } from '../../../src/cluster/change-request.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
 import {
   bootstrapCluster,
   submitChange,
@@ -17,8 +17,8 @@ import {
   getRingRecord,
   getRingView,
   type BootstrappedCluster,
-} from './ring-helpers.js'
-import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
+} from './ring-helpers.ts'
+import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 
 /**
  * Derives a request's state from the latest ring record, the other agents and the requester's disk.

@@ -1,9 +1,9 @@
 /** Whom a node serves after a restart while one of two equal datacenters is unreachable. */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
-import { bootstrapDatacenters } from './datacenter-helpers.js'
-import { healPartition, partitionHosts, submitChange, waitForRingRecord } from './ring-helpers.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { bootstrapDatacenters } from './datacenter-helpers.ts'
+import { healPartition, partitionHosts, submitChange, waitForRingRecord } from './ring-helpers.ts'
 
 function listServed(host: VirtualHost, coordinators: readonly VirtualHost[]): string[] {
   return coordinators

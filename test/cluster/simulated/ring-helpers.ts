@@ -2,15 +2,15 @@
  * Helpers for ring tests in the simulated cluster: bootstrap, submit changes, inspect records and
  * wait for agreement.
  */
-import { assertDefined } from '../../../src/base/assert.js'
-import type { RingChange } from '../../../src/cluster/change-request.js'
-import type { RingView } from '../../../src/reports/ring-view.js'
-import type { RecordMember, RingRecord } from '../../../src/cluster/record/record.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World, type WorldOptions } from '../../../simulations/engine/world.js'
-import type { PlanReason } from '../../../src/cluster/record/reason.js'
-import { findEvents } from '../../gossip/simulated/cluster-helpers.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { RingChange } from '../../../src/cluster/change-request.ts'
+import type { RingView } from '../../../src/reports/ring-view.ts'
+import type { RecordMember, RingRecord } from '../../../src/cluster/record/record.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World, type WorldOptions } from '../../../simulations/engine/world.ts'
+import type { PlanReason } from '../../../src/cluster/record/reason.ts'
+import { findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 
 export interface BootstrappedCluster {
   readonly world: World

@@ -1,9 +1,9 @@
 /** Tests how often a node without a record asks for one. */
 import { expect, test } from '@jest/globals'
-import type { Millis } from '../../../src/base/machine.js'
-import { decodeRingMessage, isRingMessage } from '../../../src/cluster/changes/wire/message.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
-import { bootstrapCluster, healPartition, partitionHosts } from './ring-helpers.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { decodeRingMessage, isRingMessage } from '../../../src/cluster/changes/wire/message.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { bootstrapCluster, healPartition, partitionHosts } from './ring-helpers.ts'
 
 test('the search for a ring backs off, and starts over after a partition', () => {
   const { world } = bootstrapCluster(3, { seed: 1 })

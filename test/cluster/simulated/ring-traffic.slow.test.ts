@@ -1,18 +1,18 @@
 /** Bounds the ring messages per member in small and medium clusters, and in an isolated datacenter. */
 import { expect, test } from '@jest/globals'
-import { getRingVoters } from '../../../src/cluster/record/record.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
-import { TrafficMeter } from '../../harness/traffic.js'
-import { getRingRecord } from './ring-helpers.js'
+import { getRingVoters } from '../../../src/cluster/record/record.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { TrafficMeter } from '../../harness/traffic.ts'
+import { getRingRecord } from './ring-helpers.ts'
 import {
   BEFORE_DATACENTER_CHECK_MS,
   defineRingTrafficTests,
   isFetch,
   POLL_INTERVAL_MS,
-} from './ring-traffic.js'
+} from './ring-traffic.ts'
 
 /** Returns a datacenter of 100 running members. Two others, which have most voters, are down. */
 function createIsolatedDatacenter(): { world: World; members: VirtualHost[]; voters: number } {

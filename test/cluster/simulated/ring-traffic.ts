@@ -3,17 +3,17 @@
  * cluster size, so a cost that grows with the square of the size fails.
  */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import type { Millis } from '../../../src/base/machine.js'
-import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
-import { decodeRingMessage, isRingMessage } from '../../../src/cluster/changes/wire/message.js'
-import { getRingVoters, isVoter } from '../../../src/cluster/record/record.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.js'
-import { World } from '../../../simulations/engine/world.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
-import { TrafficMeter } from '../../harness/traffic.js'
-import { getRingEpoch, getRingRecord } from './ring-helpers.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { Millis } from '../../../src/base/machine.ts'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.ts'
+import { decodeRingMessage, isRingMessage } from '../../../src/cluster/changes/wire/message.ts'
+import { getRingVoters, isVoter } from '../../../src/cluster/record/record.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { TrafficMeter } from '../../harness/traffic.ts'
+import { getRingEpoch, getRingRecord } from './ring-helpers.ts'
 
 /** Several times the first retry interval of each request. */
 const SLOW_REPLY_MS: Millis = 8000

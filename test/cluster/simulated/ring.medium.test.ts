@@ -3,12 +3,12 @@
  * under crashes and partitions.
  */
 import { describe, expect, test } from '@jest/globals'
-import { Random } from '../../../src/base/random.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { sample } from '../../harness/soak.js'
-import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
-import { describeReason } from '../../../src/cluster/record/reason-text.js'
+import { Random } from '../../../src/base/random.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { sample } from '../../harness/soak.ts'
+import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
+import { describeReason } from '../../../src/cluster/record/reason-text.ts'
 import {
   getRingEpoch,
   bootstrapCluster,
@@ -22,7 +22,7 @@ import {
   getRingView,
   waitForRingRecord,
   listRecordedReasons,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 describe('a join', () => {
   test('of a fourth node completes automatically within five seconds', () => {

@@ -1,9 +1,9 @@
 /** Agents that are merely slow must keep their connections, and report no blocked link. */
 import { expect, test } from '@jest/globals'
-import { at } from '../../../src/base/assert.js'
-import { FleetAgent } from '../../harness/fleet/fleet-agent.js'
-import { createKeyspace, importRows, startAll } from '../../harness/fleet/operations.js'
-import { MIN_CORES_PER_AGENT, SimulatedFleet } from '../../harness/fleet/simulated-fleet.js'
+import { at } from '../../../src/base/assert.ts'
+import { FleetAgent } from '../../harness/fleet/fleet-agent.ts'
+import { createKeyspace, importRows, startAll } from '../../harness/fleet/operations.ts'
+import { MIN_CORES_PER_AGENT, SimulatedFleet } from '../../harness/fleet/simulated-fleet.ts'
 
 const AGENTS = 12
 

@@ -1,7 +1,7 @@
 /** Tests that ring changes complete when the voters reply more slowly than a ballot first waits. */
 import { expect, test } from '@jest/globals'
-import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.js'
-import { bootstrapCluster, submitChange, waitForRingRecord } from './ring-helpers.js'
+import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { bootstrapCluster, submitChange, waitForRingRecord } from './ring-helpers.ts'
 
 test('a change completes although every ballot takes longer than the first timeout', () => {
   const link = { delay: { kind: 'uniform', from: 400, to: 450 } } as const

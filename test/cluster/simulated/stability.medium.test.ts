@@ -1,12 +1,12 @@
 /** Tests when a member is unstable, with the evidence that real gossip collects. */
 import { expect, test } from '@jest/globals'
-import { getRecentObservations } from '../../../simulations/swarm/ring/simulated-parts/data-agent.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { findStopObjections } from '../../../src/reports/stop-safety.js'
-import { checkUnstableMembers } from '../../../src/reports/suspected.js'
-import { waitForRingRecord } from './ring-helpers.js'
+import { getRecentObservations } from '../../../simulations/swarm/ring/simulated-parts/data-agent.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { findStopObjections } from '../../../src/reports/stop-safety.ts'
+import { checkUnstableMembers } from '../../../src/reports/suspected.ts'
+import { waitForRingRecord } from './ring-helpers.ts'
 
 const STABLE = { findings: [], objections: [] }
 

@@ -1,10 +1,10 @@
 /** Tests how often the restarted members of a large ring ask others to confirm their disks. */
 import { expect, test } from '@jest/globals'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { decodeRingMessage } from '../../../src/cluster/changes/wire/message.js'
-import { isVoter } from '../../../src/cluster/record/record.js'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { decodeRingMessage } from '../../../src/cluster/changes/wire/message.ts'
+import { isVoter } from '../../../src/cluster/record/record.ts'
 
 const MEMBERS = 66
 

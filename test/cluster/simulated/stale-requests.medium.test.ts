@@ -3,10 +3,10 @@
  * rejects them.
  */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import type { RingChange } from '../../../src/cluster/change-request.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { RingChange } from '../../../src/cluster/change-request.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
 import {
   bootstrapCluster,
   healPartition,
@@ -16,8 +16,8 @@ import {
   partitionHosts,
   getRingRecord,
   getRingView,
-} from './ring-helpers.js'
-import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
+} from './ring-helpers.ts'
+import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 
 const drop = { kind: 'drop', name: 'shop' } as const
 const create = {

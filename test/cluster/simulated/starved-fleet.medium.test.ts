@@ -10,8 +10,8 @@ import {
   importRows,
   join,
   startAll,
-} from '../../harness/fleet/operations.js'
-import { MIN_CORES_PER_AGENT, SimulatedFleet } from '../../harness/fleet/simulated-fleet.js'
+} from '../../harness/fleet/operations.ts'
+import { MIN_CORES_PER_AGENT, SimulatedFleet } from '../../harness/fleet/simulated-fleet.ts'
 
 test('12 agents with a tenth of the supported CPU time start, grow, recover from a power cut, and lose no row', async () => {
   const coresPerAgent = MIN_CORES_PER_AGENT / 10

@@ -1,16 +1,16 @@
 /** Tests that the verdicts in a node's status depend only on membership and the ring. */
 import { expect, test } from '@jest/globals'
-import { World } from '../../../simulations/engine/world.js'
-import { LOAD_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import { Random } from '../../../src/base/random.js'
-import { encodeLoad } from '../../../src/cluster/changes/wire/load-metadata.js'
+import { World } from '../../../simulations/engine/world.ts'
+import { LOAD_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
+import { Random } from '../../../src/base/random.ts'
+import { encodeLoad } from '../../../src/cluster/changes/wire/load-metadata.ts'
 import {
   bootstrapCluster,
   createShopKeyspace,
   getRingRecord,
   getRingView,
   startJoiningHost,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 test.each([1, 2])('load reports never unsettle the status (seed %i)', (seed) => {
   const { world, hosts } = bootstrapCluster(8, { seed, tokens: 1 })

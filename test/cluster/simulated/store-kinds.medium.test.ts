@@ -3,14 +3,14 @@
  * must not join a ring that holds data, or acknowledge streaming.
  */
 import { expect, test } from '@jest/globals'
-import { STORE_KIND_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import { withDefaults } from '../../../src/base/settings.js'
-import { encodeUtf8 } from '../../../src/base/utf8.js'
-import { Node } from '../../../src/node/node.js'
-import { ringSettings } from '../../../src/cluster/ring-settings.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.js'
+import { STORE_KIND_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
+import { withDefaults } from '../../../src/base/settings.ts'
+import { encodeUtf8 } from '../../../src/base/utf8.ts'
+import { Node } from '../../../src/node/node.ts'
+import { ringSettings } from '../../../src/cluster/ring-settings.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 import {
   bootstrapCluster,
   submitChange,
@@ -20,7 +20,7 @@ import {
   getRingRecord,
   getRingView,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 function publishStoreKind(world: World, hosts: readonly VirtualHost[], kind: string): void {
   const value = encodeUtf8(kind)

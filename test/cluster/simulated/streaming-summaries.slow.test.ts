@@ -3,28 +3,28 @@
  * and whatever fails, no node may count a member as having streamed what it has not.
  */
 import { describe, expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
 import {
   createWorldWithRing,
   type PreloadedRingOptions,
-} from '../../../simulations/engine/preloaded-ring.js'
-import { runTimedStreams } from '../../../simulations/engine/timed-streams.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { createMovesReport } from '../../../src/agent/api/moves-report.js'
-import type { ApiSources } from '../../../src/agent/api/sources.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { STORE_KIND_METADATA_KEY, STREAMING_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import { Random } from '../../../src/base/random.js'
-import { usesMemberGroups } from '../../../src/cluster/changes/state/member-groups.js'
-import { findJoinMove } from '../../../src/cluster/changes/preview/preview.js'
-import { SUMMARY_TIMEOUT_MS } from '../../../src/cluster/changes/streaming/progress-reporter.js'
-import { encodeStreamProgress } from '../../../src/cluster/changes/wire/streaming-metadata.js'
-import { getKeyspaceRings } from '../../../src/cluster/plan/replica-plan.js'
-import { getKeyspaceLabel, isVoter } from '../../../src/cluster/record/record.js'
-import { getPlacement } from '../../../src/ring/placement.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { computeTransfers } from '../../../src/ring/transfer.js'
-import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.js'
+} from '../../../simulations/engine/preloaded-ring.ts'
+import { runTimedStreams } from '../../../simulations/engine/timed-streams.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { createMovesReport } from '../../../src/agent/api/moves-report.ts'
+import type { ApiSources } from '../../../src/agent/api/sources.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { STORE_KIND_METADATA_KEY, STREAMING_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
+import { Random } from '../../../src/base/random.ts'
+import { usesMemberGroups } from '../../../src/cluster/changes/state/member-groups.ts'
+import { findJoinMove } from '../../../src/cluster/changes/preview/preview.ts'
+import { SUMMARY_TIMEOUT_MS } from '../../../src/cluster/changes/streaming/progress-reporter.ts'
+import { encodeStreamProgress } from '../../../src/cluster/changes/wire/streaming-metadata.ts'
+import { getKeyspaceRings } from '../../../src/cluster/plan/replica-plan.ts'
+import { getKeyspaceLabel, isVoter } from '../../../src/cluster/record/record.ts'
+import { getPlacement } from '../../../src/ring/placement.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import { computeTransfers } from '../../../src/ring/transfer.ts'
+import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.ts'
 import {
   getRingEpoch,
   getRingRecord,
@@ -34,8 +34,8 @@ import {
   startJoiningHost,
   submitChange,
   waitForRingRecord,
-} from './ring-helpers.js'
-import { diagnoseAt } from './doctor-helpers.js'
+} from './ring-helpers.ts'
+import { diagnoseAt } from './doctor-helpers.ts'
 
 const NODES = 52
 /** Long enough for the timeout of a report, and for gossip after that. */

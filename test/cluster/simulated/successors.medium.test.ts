@@ -1,19 +1,19 @@
 /** Tests standby agents and decommissions with a successor, and how a failed one is reported. */
 import { describe, expect, jest, test } from '@jest/globals'
-import { assertDefined, at } from '../../../src/base/assert.js'
-import { withDefaults } from '../../../src/base/settings.js'
-import { createJoiningNode } from '../../../src/cluster/change-request.js'
-import { listMoveParts } from '../../../src/cluster/record/batch.js'
-import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
-import { findRingMember, type RingRecord } from '../../../src/cluster/record/record.js'
-import { ringSettings } from '../../../src/cluster/ring-settings.js'
-import { Node } from '../../../src/node/node.js'
-import { findChangeState } from '../../../src/reports/change-state.js'
-import { listNodeStatuses } from '../../../src/reports/cluster-description.js'
-import { listJoiningNodes } from '../../../src/reports/waiting.js'
-import { World } from '../../../simulations/engine/world.js'
-import { findEvents } from '../../gossip/simulated/cluster-helpers.js'
-import { diagnoseAt } from './doctor-helpers.js'
+import { assertDefined, at } from '../../../src/base/assert.ts'
+import { withDefaults } from '../../../src/base/settings.ts'
+import { createJoiningNode } from '../../../src/cluster/change-request.ts'
+import { listMoveParts } from '../../../src/cluster/record/batch.ts'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
+import { findRingMember, type RingRecord } from '../../../src/cluster/record/record.ts'
+import { ringSettings } from '../../../src/cluster/ring-settings.ts'
+import { Node } from '../../../src/node/node.ts'
+import { findChangeState } from '../../../src/reports/change-state.ts'
+import { listNodeStatuses } from '../../../src/reports/cluster-description.ts'
+import { listJoiningNodes } from '../../../src/reports/waiting.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { findEvents } from '../../gossip/simulated/cluster-helpers.ts'
+import { diagnoseAt } from './doctor-helpers.ts'
 import {
   bootstrapCluster,
   createShopKeyspace,
@@ -23,12 +23,12 @@ import {
   listRingMembers,
   startJoiningHost,
   submitChange,
-} from './ring-helpers.js'
-import { serveChange } from '../../../src/agent/api/changes.js'
-import { createMovesReport } from '../../../src/agent/api/moves-report.js'
-import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
-import type { NodeOptions } from '../../../src/node/node-components.js'
-import { leaveRing } from '../../../src/agent/runtime/ring-departures.js'
+} from './ring-helpers.ts'
+import { serveChange } from '../../../src/agent/api/changes.ts'
+import { createMovesReport } from '../../../src/agent/api/moves-report.ts'
+import { createVirtualAgentSources } from '../../agent/virtual-agent.ts'
+import type { NodeOptions } from '../../../src/node/node-components.ts'
+import { leaveRing } from '../../../src/agent/runtime/ring-departures.ts'
 
 const SETTINGS = withDefaults(ringSettings, { joiningNodeTimeout: 30_000 })
 

@@ -1,20 +1,20 @@
 /** A tie-breaker is a node without tokens. It votes on the ring and on locks, and stores no data. */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { getTokenRing } from '../../../src/cluster/plan/layout.js'
-import { getRingVoters } from '../../../src/cluster/record/record.js'
-import { getPlacement } from '../../../src/ring/placement.js'
-import { networkTopologyStrategy, simpleStrategy } from '../../../src/ring/replication.js'
-import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.js'
-import { LockClients } from './lock-clients.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { getTokenRing } from '../../../src/cluster/plan/layout.ts'
+import { getRingVoters } from '../../../src/cluster/record/record.ts'
+import { getPlacement } from '../../../src/ring/placement.ts'
+import { networkTopologyStrategy, simpleStrategy } from '../../../src/ring/replication.ts'
+import { findEvents, nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { LockClients } from './lock-clients.ts'
 import {
   bootstrapCluster,
   getRingRecord,
   listRingMembers,
   submitChange,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 const RECOVERY_LIMIT_MS = 15_000
 

@@ -3,14 +3,14 @@
  * sender may have an old disk from a divergent history.
  */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.js'
-import { getClusterId, type RingRecord } from '../../../src/cluster/record/record.js'
-import { encodeRecord, type EncodedRecord } from '../../../src/cluster/record/record-codec.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { seeds } from '../../harness/soak.js'
-import { nth, findEvents, getGossipView } from '../../gossip/simulated/cluster-helpers.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
+import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.ts'
+import { getClusterId, type RingRecord } from '../../../src/cluster/record/record.ts'
+import { encodeRecord, type EncodedRecord } from '../../../src/cluster/record/record-codec.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { seeds } from '../../harness/soak.ts'
+import { nth, findEvents, getGossipView } from '../../gossip/simulated/cluster-helpers.ts'
 import {
   getRingEpoch,
   bootstrapCluster,
@@ -20,7 +20,7 @@ import {
   getRingRecord,
   getRingView,
   waitForRingRecord,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 /** Creates a record for the same cluster and members, at epoch 50, that was never decided. */
 function createDivergentRecord(host: VirtualHost, change: Partial<RingRecord> = {}): EncodedRecord {

@@ -1,8 +1,8 @@
 /** Tests when a node with `uniqueName` and an empty disk replaces the member that has its name. */
 import { describe, expect, test } from '@jest/globals'
-import { Node } from '../../../src/node/node.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
+import { Node } from '../../../src/node/node.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
 import {
   bootstrapCluster,
   createShopKeyspace,
@@ -10,7 +10,7 @@ import {
   healPartition,
   listRingMembers,
   partitionHosts,
-} from './ring-helpers.js'
+} from './ring-helpers.ts'
 
 const MINUTE = 60_000
 const UNCHANGED = { members: ['n1', 'n2', 'n3'], bans: [], hasOld: true }

@@ -3,9 +3,9 @@
  * raised once all support it, and a node with an older version then stops following the ring.
  */
 import { expect, test } from '@jest/globals'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import { Node } from '../../../src/node/node.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
+import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
+import { Node } from '../../../src/node/node.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
 import {
   getRingEpoch,
   bootstrapCluster,
@@ -15,8 +15,8 @@ import {
   getRingRecord,
   getRingView,
   waitForRingRecord,
-} from './ring-helpers.js'
-import { nth, findEvents, getGossipView } from '../../gossip/simulated/cluster-helpers.js'
+} from './ring-helpers.ts'
+import { nth, findEvents, getGossipView } from '../../gossip/simulated/cluster-helpers.ts'
 
 const SEED = 5
 

@@ -6,11 +6,11 @@ import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { readNodeManifest } from '../../../src/agent/disk/node-manifest.js'
-import { Client } from '../../../src/client/client.js'
-import { until } from '../../harness/until.js'
-import { MAX_INSTANCES, type Deployment, type Step } from './draw.js'
-import { APPLICATION, Instance, JOURNAL_FILE, type ReportedRing } from './instance.js'
+import { readNodeManifest } from '../../../src/agent/disk/node-manifest.ts'
+import { Client } from '../../../src/client/client.ts'
+import { until } from '../../harness/until.ts'
+import { MAX_INSTANCES, type Deployment, type Step } from './draw.ts'
+import { APPLICATION, Instance, JOURNAL_FILE, type ReportedRing } from './instance.ts'
 
 const KEYS = Array.from({ length: 8 }, (_, index) => `order-${index}`)
 

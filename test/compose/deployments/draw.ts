@@ -1,5 +1,5 @@
 /** Draws what an operator does to the instances of one application on one host. */
-import { Random } from '../../../src/base/random.js'
+import { Random } from '../../../src/base/random.ts'
 
 export const MAX_INSTANCES = 4
 const STEP_COUNT = 5

@@ -3,7 +3,7 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { awaitWithTimeout } from '../../harness/until.js'
+import { awaitWithTimeout } from '../../harness/until.ts'
 
 /** A leader keeps appending its process ID and fencing token to this file. */
 export const JOURNAL_FILE = 'journal'

@@ -3,11 +3,11 @@
  * a `PodSandbox`, reports its readiness, crash loops and exit code, and calls its preStop hook.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { assertDefined } from '../../../src/base/assert.js'
-import type { CommandResult } from '../../harness/live-cluster.js'
-import { NAMESPACE, callKubernetes, listObjects, watchObjects } from './kubernetes.js'
-import type { Claim, Container, Pod, Service } from './kubernetes.js'
-import { PodSandbox, type ContainerProcess } from './pod-sandbox.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { CommandResult } from '../../harness/live-cluster.ts'
+import { NAMESPACE, callKubernetes, listObjects, watchObjects } from './kubernetes.ts'
+import type { Claim, Container, Pod, Service } from './kubernetes.ts'
+import { PodSandbox, type ContainerProcess } from './pod-sandbox.ts'
 
 export const STORAGE_CLASS = 'folder'
 const POLL_INTERVAL_MS = 200

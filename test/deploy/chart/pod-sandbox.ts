@@ -5,10 +5,10 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { assertDefined } from '../../../src/base/assert.js'
-import { waitForExit, type CommandResult } from '../../harness/live-cluster.js'
-import { CA_CERTIFICATE, NAMESPACE, callKubernetes } from './kubernetes.js'
-import type { Claim, Container, Pod, Volume } from './kubernetes.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { waitForExit, type CommandResult } from '../../harness/live-cluster.ts'
+import { CA_CERTIFICATE, NAMESPACE, callKubernetes } from './kubernetes.ts'
+import type { Claim, Container, Pod, Volume } from './kubernetes.ts'
 
 /** The test mounts a private file system on /run. */
 export const ROOT = '/run/chart'

@@ -3,19 +3,19 @@
  * Each connection is a FIFO queue, as with TCP.
  */
 import { expect, test } from '@jest/globals'
-import { machineClock } from '../../../src/agent/system/clock.js'
-import { Scope } from '../../../src/agent/system/scope.js'
+import { machineClock } from '../../../src/agent/system/clock.ts'
+import { Scope } from '../../../src/agent/system/scope.ts'
 import {
   decodeRpcRejection,
   encodeRpcRejection,
-} from '../../../src/features/common/core/rpc/rpc-rejection.js'
-import { MAX_RPC_PAYLOAD_BYTES, RpcError, type CallOptions } from '../../../src/base/rpc.js'
-import { ServiceRouter } from '../../../src/features/common/core/rpc/service-router.js'
+} from '../../../src/features/common/core/rpc/rpc-rejection.ts'
+import { MAX_RPC_PAYLOAD_BYTES, RpcError, type CallOptions } from '../../../src/base/rpc.ts'
+import { ServiceRouter } from '../../../src/features/common/core/rpc/service-router.ts'
 import {
   createRelayService,
   RELAY_SERVICE_PREFIX,
-} from '../../../src/features/channels/agent/channel-relay.js'
-import { Channels, type ChannelOptions } from '../../../src/features/channels/agent/channels.js'
+} from '../../../src/features/channels/agent/channel-relay.ts'
+import { Channels, type ChannelOptions } from '../../../src/features/channels/agent/channels.ts'
 
 const RELAYS = ['relay1', 'relay2']
 const flushPromises = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))

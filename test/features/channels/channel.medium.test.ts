@@ -6,10 +6,10 @@ import {
   type AgentOptions,
   type ChannelOptions,
   type ProgramChannel,
-} from '../../../src/index.js'
-import { until } from '../../harness/until.js'
-import { setUpAgentCleanup, startAgent, getStartedAgents } from '../locks/ring.js'
-import { freeAddress } from '../../harness/ports.js'
+} from '../../../src/index.ts'
+import { until } from '../../harness/until.ts'
+import { setUpAgentCleanup, startAgent, getStartedAgents } from '../locks/ring.ts'
+import { freeAddress } from '../../harness/ports.ts'
 
 setUpAgentCleanup()
 

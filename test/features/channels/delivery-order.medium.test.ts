@@ -1,24 +1,24 @@
 /** Tests the guarantees of channels under random faults, with the real RPC on simulated sockets. */
 import { expect, jest, test } from '@jest/globals'
 import { setImmediate as turn } from 'node:timers/promises'
-import { STALE_SOCKET_EVENT } from '../../../src/agent/net/transport-cipher.js'
-import { machineClock } from '../../../src/agent/system/clock.js'
-import { Scope } from '../../../src/agent/system/scope.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { Random } from '../../../src/base/random.js'
-import { MAX_RPC_PAYLOAD_BYTES } from '../../../src/base/rpc.js'
-import type { ChannelError } from '../../../src/features/channels/agent/channel-error.js'
+import { STALE_SOCKET_EVENT } from '../../../src/agent/net/transport-cipher.ts'
+import { machineClock } from '../../../src/agent/system/clock.ts'
+import { Scope } from '../../../src/agent/system/scope.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { Random } from '../../../src/base/random.ts'
+import { MAX_RPC_PAYLOAD_BYTES } from '../../../src/base/rpc.ts'
+import type { ChannelError } from '../../../src/features/channels/agent/channel-error.ts'
 import {
   createRelayService,
   RELAY_SERVICE_PREFIX,
-} from '../../../src/features/channels/agent/channel-relay.js'
-import { Channels, type ChannelOptions } from '../../../src/features/channels/agent/channels.js'
-import { DeliveryOrder } from '../../../src/features/channels/agent/delivery-order.js'
-import { TcpRpc } from '../../../src/features/common/agent/rpc/tcp-rpc.js'
-import { ServiceRouter } from '../../../src/features/common/core/rpc/service-router.js'
-import { withFakeTimers } from '../../harness/fake-timers.js'
-import { sample } from '../../harness/soak.js'
-import { Connection } from './simulated-tcp.js'
+} from '../../../src/features/channels/agent/channel-relay.ts'
+import { Channels, type ChannelOptions } from '../../../src/features/channels/agent/channels.ts'
+import { DeliveryOrder } from '../../../src/features/channels/agent/delivery-order.ts'
+import { TcpRpc } from '../../../src/features/common/agent/rpc/tcp-rpc.ts'
+import { ServiceRouter } from '../../../src/features/common/core/rpc/service-router.ts'
+import { withFakeTimers } from '../../harness/fake-timers.ts'
+import { sample } from '../../harness/soak.ts'
+import { Connection } from './simulated-tcp.ts'
 
 const STEP_MS = 50
 const ROUTES = [undefined, ['relay1'], ['relay2']]

@@ -4,7 +4,7 @@ import * as fc from 'fast-check'
 import {
   encodeBinaryJson,
   decodeBinaryJson,
-} from '../../../src/features/channels/agent/binary-json.js'
+} from '../../../src/features/channels/agent/binary-json.ts'
 
 const binary = fc.uint8Array({ maxLength: 20 }).map((bytes) => Buffer.from(bytes))
 const text = fc.oneof(

@@ -1,13 +1,13 @@
 /** Tests the queue of socket.io messages to one instance. */
 import { expect, jest, test } from '@jest/globals'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { encodeBinaryJson } from '../../../src/features/channels/agent/binary-json.js'
+import { encodeBinaryJson } from '../../../src/features/channels/agent/binary-json.ts'
 import {
   decodeBatch,
   MAX_QUEUED_BYTES,
   InstanceOutbox,
   OutboxBudget,
-} from '../../../src/features/channels/agent/outbox.js'
+} from '../../../src/features/channels/agent/outbox.ts'
 
 /** A sixty-fourth of one instance's limit. */
 const LARGE_MESSAGE = new Uint8Array(MAX_QUEUED_BYTES / 64)

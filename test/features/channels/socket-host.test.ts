@@ -2,10 +2,10 @@
 import { expect, jest, test } from '@jest/globals'
 import { Server } from 'socket.io'
 import { Adapter, MessageType } from 'socket.io-adapter'
-import type { Agent, ChannelOptions } from '../../../src/index.js'
-import { encodeBinaryJson } from '../../../src/features/channels/agent/binary-json.js'
-import { createAdapter } from '../../../src/features/channels/agent/socket-io.js'
-import { until } from '../../harness/until.js'
+import type { Agent, ChannelOptions } from '../../../src/index.ts'
+import { encodeBinaryJson } from '../../../src/features/channels/agent/binary-json.ts'
+import { createAdapter } from '../../../src/features/channels/agent/socket-io.ts'
+import { until } from '../../harness/until.ts'
 
 test("a reply goes to the requester's current host ID, even if that has changed", async () => {
   const sent: string[] = []

@@ -4,9 +4,9 @@
  */
 import { createServer } from 'node:http'
 import { Server } from 'socket.io'
-import { assertDefined } from '../../../src/base/assert.js'
-import { configurationOf, runAgent } from '../../../src/index.js'
-import { createAdapter } from '../../../src/features/channels/agent/socket-io.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { configurationOf, runAgent } from '../../../src/index.ts'
+import { createAdapter } from '../../../src/features/channels/agent/socket-io.ts'
 
 const [dataDir, seed] = process.argv.slice(2)
 const httpServer = createServer().listen(0, '127.0.0.1')

@@ -3,14 +3,14 @@ import { expect, test } from '@jest/globals'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { promiseHooks } from 'node:v8'
 import { Server } from 'socket.io'
-import { encodeBinaryJson } from '../../../src/features/channels/agent/binary-json.js'
-import { ChannelError } from '../../../src/features/channels/agent/channel-error.js'
+import { encodeBinaryJson } from '../../../src/features/channels/agent/binary-json.ts'
+import { ChannelError } from '../../../src/features/channels/agent/channel-error.ts'
 import type {
   ChannelOptions,
   ProgramChannel,
-} from '../../../src/features/channels/agent/channels.js'
-import { AdapterHub } from '../../../src/features/channels/agent/socket-io-hub.js'
-import { createAdapter } from '../../../src/features/channels/agent/socket-io.js'
+} from '../../../src/features/channels/agent/channels.ts'
+import { AdapterHub } from '../../../src/features/channels/agent/socket-io-hub.ts'
+import { createAdapter } from '../../../src/features/channels/agent/socket-io.ts'
 
 test('a broadcast reaches an instance that has sent a message before gossip lists it, until it is gone', async () => {
   const recipients: string[] = []

@@ -14,11 +14,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Server, type Namespace, type ServerOptions, type Socket } from 'socket.io'
 import { io as connect, type Socket as Client } from 'socket.io-client'
-import { assertDefined } from '../../../src/base/assert.js'
-import { createAdapter } from '../../../src/features/channels/agent/socket-io.js'
-import { configurationOf, runAgent } from '../../../src/index.js'
-import { sample } from '../../harness/soak.js'
-import { until } from '../../harness/until.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { createAdapter } from '../../../src/features/channels/agent/socket-io.ts'
+import { configurationOf, runAgent } from '../../../src/index.ts'
+import { sample } from '../../harness/soak.ts'
+import { until } from '../../harness/until.ts'
 
 type AdapterFactory = ServerOptions['adapter']
 type Defer = (cleanup: () => unknown) => void

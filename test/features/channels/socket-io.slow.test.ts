@@ -13,11 +13,11 @@ import { fileURLToPath } from 'node:url'
 import { Server } from 'socket.io'
 import { ClusterAdapterWithHeartbeat, MessageType } from 'socket.io-adapter'
 import { io as connect, type Socket } from 'socket.io-client'
-import { createAdapter } from '../../../src/features/channels/agent/socket-io.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { encodeBinaryJson } from '../../../src/features/channels/agent/binary-json.js'
-import { configurationOf, runAgent, type Agent, type ChannelOptions } from '../../../src/index.js'
-import { until } from '../../harness/until.js'
+import { createAdapter } from '../../../src/features/channels/agent/socket-io.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { encodeBinaryJson } from '../../../src/features/channels/agent/binary-json.ts'
+import { configurationOf, runAgent, type Agent, type ChannelOptions } from '../../../src/index.ts'
+import { until } from '../../harness/until.ts'
 
 const never = new Promise<never>(() => undefined)
 
@@ -116,13 +116,7 @@ test('instances find each other in a namespace added later, although socket.io u
 test('a suspended or dead instance affects only its own sockets', async () => {
   const { a, b, clientA, clientB } = getFixtures()
   const script = fileURLToPath(new URL('socket-instance.ts', import.meta.url))
-  const args = [
-    '--import',
-    'tsx',
-    script,
-    join(base, 'child'),
-    assertDefined(agents[0], 'an agent').address,
-  ]
+  const args = [script, join(base, 'child'), assertDefined(agents[0], 'an agent').address]
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] })
   children.push(child)
   const [line] = (await once(child.stdout, 'data')) as [Buffer]

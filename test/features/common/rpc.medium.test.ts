@@ -13,22 +13,22 @@ import {
   encodeRpcFrame,
   RPC_HEADER_BYTES,
   type Frame,
-} from '../../../src/features/common/agent/rpc/rpc-frame.js'
+} from '../../../src/features/common/agent/rpc/rpc-frame.ts'
 import {
   MAX_HANDSHAKE_BYTES,
   encodeRpcHandshake,
   RPC_MAGIC,
   type RpcHandshake,
-} from '../../../src/features/common/agent/rpc/rpc-handshake.js'
-import { ClientConnection } from '../../../src/features/common/agent/rpc/rpc-client.js'
-import { ServerConnection } from '../../../src/features/common/agent/rpc/rpc-server.js'
-import { TcpRpc } from '../../../src/features/common/agent/rpc/tcp-rpc.js'
-import { deferred } from '../../../src/agent/system/deferred.js'
-import { rpcContract, type RpcPair } from '../../../src/features/kv/core/contract/rpc-contract.js'
-import type { LinkObserver } from '../../../src/base/link-observer.js'
-import { RpcError, type Service } from '../../../src/base/rpc.js'
-import { TEST_TIMEOUT_MS, until } from '../../harness/until.js'
-import { freeAddress } from '../../harness/ports.js'
+} from '../../../src/features/common/agent/rpc/rpc-handshake.ts'
+import { ClientConnection } from '../../../src/features/common/agent/rpc/rpc-client.ts'
+import { ServerConnection } from '../../../src/features/common/agent/rpc/rpc-server.ts'
+import { TcpRpc } from '../../../src/features/common/agent/rpc/tcp-rpc.ts'
+import { deferred } from '../../../src/agent/system/deferred.ts'
+import { rpcContract, type RpcPair } from '../../../src/features/kv/core/contract/rpc-contract.ts'
+import type { LinkObserver } from '../../../src/base/link-observer.ts'
+import { RpcError, type Service } from '../../../src/base/rpc.ts'
+import { TEST_TIMEOUT_MS, until } from '../../harness/until.ts'
+import { freeAddress } from '../../harness/ports.ts'
 
 const cleanups: (() => unknown)[] = []
 

@@ -1,16 +1,16 @@
 /** Tests the analysis of what the loss of one node, rack or datacenter stops. */
 import { expect, test } from '@jest/globals'
-import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
-import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
+import { createFirstRecord } from '../../../src/cluster/plan/first-record.ts'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
 import {
   analyzeFailures,
   toClusterLayout,
-} from '../../../src/features/common/core/diagnosis/single-failures.js'
-import { describeQuorums } from '../../../src/reports/cluster-description.js'
-import { createFailurePlan } from '../../../src/features/planner/cli/plan-failures.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { applyChanges, createJoiningNode } from '../../cluster/fixture.js'
-import { createGossipView, createMember, createRingView } from '../../cluster/views.js'
+} from '../../../src/features/common/core/diagnosis/single-failures.ts'
+import { describeQuorums } from '../../../src/reports/cluster-description.ts'
+import { createFailurePlan } from '../../../src/features/planner/cli/plan-failures.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import { applyChanges, createJoiningNode } from '../../cluster/fixture.ts'
+import { createGossipView, createMember, createRingView } from '../../cluster/views.ts'
 
 const repeat = (location: string, count: number): string[] =>
   Array.from({ length: count }, () => location)

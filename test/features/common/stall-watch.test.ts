@@ -1,7 +1,7 @@
 /** Which silent connections count as stalled. */
 import { expect, test } from '@jest/globals'
-import { StallWatch } from '../../../src/features/common/core/rpc/stall-watch.js'
-import { VirtualTime } from '../../harness/virtual-time.js'
+import { StallWatch } from '../../../src/features/common/core/rpc/stall-watch.ts'
+import { VirtualTime } from '../../harness/virtual-time.ts'
 
 /** Watches a connection with one pending call. */
 function startWatch() {

@@ -7,11 +7,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { findOnPath } from '../../../scripts/mdbook.mjs'
-import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import { tryParseJson } from '../../../src/base/json.js'
-import { runAgent, type Agent } from '../../../src/compose/agent.js'
-import { until } from '../../harness/until.js'
-import { freePort } from '../../harness/ports.js'
+import { configurationOf } from '../../../src/agent/configuration/configuration.ts'
+import { tryParseJson } from '../../../src/base/json.ts'
+import { runAgent, type Agent } from '../../../src/compose/agent.ts'
+import { until } from '../../harness/until.ts'
+import { freePort } from '../../harness/ports.ts'
 
 export const consulProgram = findOnPath('consul', process.env['PATH'] ?? '')
 

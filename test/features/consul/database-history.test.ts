@@ -2,8 +2,8 @@
  * Tests how `GET /v1/databases/NAME` resolves a Patroni scope that exists in several namespaces.
  */
 import { expect, test } from '@jest/globals'
-import { serveDatabaseHistory } from '../../../src/features/consul/agent/database-history.js'
-import type { Term } from '../../../src/features/consul/agent/document.js'
+import { serveDatabaseHistory } from '../../../src/features/consul/agent/database-history.ts'
+import type { Term } from '../../../src/features/consul/agent/document.ts'
 
 const view = { members: [] } as unknown as ReturnType<HistorySources['view']>
 type HistorySources = Parameters<typeof serveDatabaseHistory>[1]

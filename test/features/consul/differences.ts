@@ -2,8 +2,8 @@
  * The intended differences between an agent and Consul 1.7.3. The differential test fails on any
  * other. docs/consul.md summarizes them for users.
  */
-import { until } from '../../harness/until.js'
-import type { ScenarioContext } from './scenarios.js'
+import { until } from '../../harness/until.ts'
+import type { ScenarioContext } from './scenarios.ts'
 
 /** Fields that are left out of the comparison of responses. */
 const IGNORED_FIELDS: readonly { readonly names: readonly string[]; readonly reason: string }[] = [

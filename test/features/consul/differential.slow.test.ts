@@ -5,19 +5,19 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { createServer } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
-import { assertDefined } from '../../../src/base/assert.js'
-import { sample } from '../../harness/soak.js'
-import { initialPem } from '../security/api/certificates.js'
-import { listen } from '../services/servers.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { sample } from '../../harness/soak.ts'
+import { initialPem } from '../security/api/certificates.ts'
+import { listen } from '../services/servers.ts'
 import {
   consulProgram,
   startAgentPeer,
   startRealConsul,
   type ApiResponse,
   type RunningPeer,
-} from './consul-peers.js'
-import { BEHAVIOUR_DIFFERENCES, normalize } from './differences.js'
-import { createCheckHandler, SCENARIOS, type ScenarioContext } from './scenarios.js'
+} from './consul-peers.ts'
+import { BEHAVIOUR_DIFFERENCES, normalize } from './differences.ts'
+import { createCheckHandler, SCENARIOS, type ScenarioContext } from './scenarios.ts'
 
 /** The discard port, which no test can be assigned. */
 const CLOSED_PORT = 9

@@ -2,12 +2,12 @@
  * An in-memory compare-and-set register that stands in for the lock voters. Several agents can
  * share one instance.
  */
-import { deferred } from '../../../src/agent/system/deferred.js'
+import { deferred } from '../../../src/agent/system/deferred.ts'
 import type {
   AgentLocks,
   ValueResponse,
   QueryFailure,
-} from '../../../src/features/locks/agent/locks.js'
+} from '../../../src/features/locks/agent/locks.ts'
 
 export class FakeValueRegister implements Pick<AgentLocks, 'read' | 'write'> {
   token = 0

@@ -3,19 +3,19 @@
  * the registration, a harmless one does not, and a rejected one is named in the error.
  */
 import { describe, expect, test } from '@jest/globals'
-import { ConsulError } from '../../../src/features/consul/agent/call.js'
-import { tryParseGoDuration } from '../../../src/features/consul/agent/duration.js'
-import { readQuery } from '../../../src/features/consul/agent/field-reader.js'
+import { ConsulError } from '../../../src/features/consul/agent/call.ts'
+import { tryParseGoDuration } from '../../../src/features/consul/agent/duration.ts'
+import { readQuery } from '../../../src/features/consul/agent/field-reader.ts'
 import {
   CHECK_FIELDS,
   QUERY_PARAMETERS,
   SERVICE_FIELDS,
   type FieldTable,
-} from '../../../src/features/consul/agent/fields.js'
+} from '../../../src/features/consul/agent/fields.ts'
 import {
   parseService,
   parseStandaloneCheck,
-} from '../../../src/features/consul/agent/parse-registration.js'
+} from '../../../src/features/consul/agent/parse-registration.ts'
 
 const TTL_CHECK = { TTL: '10s' }
 

@@ -9,7 +9,7 @@ import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import { promisify } from 'node:util'
 import { findMissingProgram } from '../../../examples/postgresql/hosts.js'
-import { createErrorBody } from '../../../src/agent/api/error-response.js'
+import { createErrorBody } from '../../../src/agent/api/error-response.ts'
 
 /** The interpreter that Debian's Patroni uses, regardless of PATH. */
 const PYTHON = '/usr/bin/python3'

@@ -4,10 +4,10 @@ import { chmodSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Host, findMissingProgram } from '../../../examples/postgresql/hosts.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { ensureBuilt, freeBasePort } from '../../harness/live-cluster.js'
-import { until } from '../../harness/until.js'
-import { ConsulPeer } from './consul-peers.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { ensureBuilt, freeBasePort } from '../../harness/live-cluster.ts'
+import { until } from '../../harness/until.ts'
+import { ConsulPeer } from './consul-peers.ts'
 
 /** A host of the PostgreSQL example whose Patroni registers its server by name. */
 class RegisteringHost extends Host {

@@ -1,7 +1,7 @@
 /** Simulates Patroni's store under restarts, process pauses and partitions. */
 import { expect, test } from '@jest/globals'
-import { runPatroni } from './patroni-simulation.js'
-import { sample } from '../../harness/soak.js'
+import { runPatroni } from './patroni-simulation.ts'
+import { sample } from '../../harness/soak.ts'
 
 const SEED_COUNT = sample(300, 1)
 const DURATION_MS = 300_000

@@ -4,21 +4,21 @@
  * leader is elected while the first one's session lasts, and no read returns a lower index than an
  * earlier read.
  */
-import { handleConsulCall } from '../../../src/features/consul/agent/kv-session-handlers.js'
-import { ConsulStore } from '../../../src/features/consul/agent/consul-store.js'
-import type { ValueResponse, QueryFailure } from '../../../src/features/locks/agent/locks.js'
-import type { Millis } from '../../../src/base/machine.js'
-import { Random } from '../../../src/base/random.js'
-import type { ServiceClock } from '../../../src/base/timers.js'
-import type { ValueCommand } from '../../../src/locks/lock-event.js'
-import { noServices } from '../services/no-services.js'
-import { VirtualPromises } from '../../../simulations/swarm/ring/simulated-parts/virtual-promises.js'
-import { injectDisturbance, type Disturbance } from '../../../simulations/engine/disturbance.js'
+import { handleConsulCall } from '../../../src/features/consul/agent/kv-session-handlers.ts'
+import { ConsulStore } from '../../../src/features/consul/agent/consul-store.ts'
+import type { ValueResponse, QueryFailure } from '../../../src/features/locks/agent/locks.ts'
+import type { Millis } from '../../../src/base/machine.ts'
+import { Random } from '../../../src/base/random.ts'
+import type { ServiceClock } from '../../../src/base/timers.ts'
+import type { ValueCommand } from '../../../src/locks/lock-event.ts'
+import { noServices } from '../services/no-services.ts'
+import { VirtualPromises } from '../../../simulations/swarm/ring/simulated-parts/virtual-promises.ts'
+import { injectDisturbance, type Disturbance } from '../../../simulations/engine/disturbance.ts'
 import {
   LockWorld,
   type VirtualLockHost,
-} from '../../../simulations/swarm/locks/simulated-parts/lock-world.js'
-import { createTestScope } from '../../agent/test-scope.js'
+} from '../../../simulations/swarm/locks/simulated-parts/lock-world.ts'
+import { createTestScope } from '../../agent/test-scope.ts'
 
 /** The TTL that Patroni requests. As in Consul, a session lasts twice as long after a renewal. */
 const SESSION_TTL = '10s'

@@ -14,12 +14,12 @@ import {
   createHosts,
 } from '../../../examples/postgresql/hosts.js'
 import type { Host } from '../../../examples/postgresql/hosts.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { ensureBuilt, freeBasePort } from '../../harness/live-cluster.js'
-import { sample } from '../../harness/soak.js'
-import { until } from '../../harness/until.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
-import { Writers } from './writers.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { ensureBuilt, freeBasePort } from '../../harness/live-cluster.ts'
+import { sample } from '../../harness/soak.ts'
+import { until } from '../../harness/until.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { Writers } from './writers.ts'
 
 /** The number of faults: a mix of crashes and 10 s pauses. */
 const FAULT_COUNT = sample(50, 3)

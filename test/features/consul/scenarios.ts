@@ -5,8 +5,8 @@
 import { expect } from '@jest/globals'
 import type { RequestListener } from 'node:http'
 import { text } from 'node:stream/consumers'
-import { until } from '../../harness/until.js'
-import type { ConsulPeer } from './consul-peers.js'
+import { until } from '../../harness/until.ts'
+import type { ConsulPeer } from './consul-peers.ts'
 
 export interface ScenarioContext {
   readonly peer: ConsulPeer

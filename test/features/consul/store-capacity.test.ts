@@ -5,12 +5,12 @@ import {
   putKey,
   serializeDocument,
   type ConsulDocument,
-} from '../../../src/features/consul/agent/document.js'
+} from '../../../src/features/consul/agent/document.ts'
 import {
   checkStoreCapacity,
   fitsInStore,
   UNRESERVED_BYTES,
-} from '../../../src/features/consul/agent/capacity.js'
+} from '../../../src/features/consul/agent/capacity.ts'
 
 const CONSUL_ADDRESS = '127.0.0.1:8500'
 

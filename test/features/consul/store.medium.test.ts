@@ -11,14 +11,14 @@ import {
   type PutKeyResult,
   renewSession,
   serializeDocument,
-} from '../../../src/features/consul/agent/document.js'
-import { MAX_REGISTER_VALUE_BYTES } from '../../../src/locks/lock.js'
-import { machineClock } from '../../../src/agent/system/clock.js'
-import { ConsulStore } from '../../../src/features/consul/agent/consul-store.js'
-import { UNRESERVED_BYTES } from '../../../src/features/consul/agent/capacity.js'
-import { FakeValueRegister } from './fake-value-register.js'
-import { createTestScope } from '../../agent/test-scope.js'
-import { advanceUntil, withFakeTimers } from '../../harness/fake-timers.js'
+} from '../../../src/features/consul/agent/document.ts'
+import { MAX_REGISTER_VALUE_BYTES } from '../../../src/locks/lock.ts'
+import { machineClock } from '../../../src/agent/system/clock.ts'
+import { ConsulStore } from '../../../src/features/consul/agent/consul-store.ts'
+import { UNRESERVED_BYTES } from '../../../src/features/consul/agent/capacity.ts'
+import { FakeValueRegister } from './fake-value-register.ts'
+import { createTestScope } from '../../agent/test-scope.ts'
+import { advanceUntil, withFakeTimers } from '../../harness/fake-timers.ts'
 
 const SESSION_OPTIONS = { name: 'shop-pg1', ttl: 50, behavior: 'delete' } as const
 

@@ -1,9 +1,9 @@
 /** Tests the history of primary terms, including hosts with skewed clocks. */
 import { expect, test } from '@jest/globals'
-import { EMPTY_DOCUMENT, serializeDocument } from '../../../src/features/consul/agent/document.js'
-import type { ConsulDocument, ConsulEntry } from '../../../src/features/consul/agent/document.js'
-import { UNRESERVED_BYTES } from '../../../src/features/consul/agent/capacity.js'
-import { updateTerms } from '../../../src/features/consul/agent/terms.js'
+import { EMPTY_DOCUMENT, serializeDocument } from '../../../src/features/consul/agent/document.ts'
+import type { ConsulDocument, ConsulEntry } from '../../../src/features/consul/agent/document.ts'
+import { UNRESERVED_BYTES } from '../../../src/features/consul/agent/capacity.ts'
+import { updateTerms } from '../../../src/features/consul/agent/terms.ts'
 
 const MINUTE = 60_000
 

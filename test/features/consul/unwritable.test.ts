@@ -7,9 +7,9 @@ import {
   EMPTY_DOCUMENT,
   putKey,
   type ConsulDocument,
-} from '../../../src/features/consul/agent/document.js'
-import { findUnwritableDatabases } from '../../../src/features/consul/agent/unwritable.js'
-import { createFinding } from '../../../src/reports/finding.js'
+} from '../../../src/features/consul/agent/document.ts'
+import { findUnwritableDatabases } from '../../../src/features/consul/agent/unwritable.ts'
+import { createFinding } from '../../../src/reports/finding.ts'
 
 const NO_QUORUM_FINDING = createFinding(
   'locks.frozen',

@@ -2,49 +2,49 @@
  * Tests the dashboard's logic without a browser: summary texts, the history timeline, and the
  * requests and command lines of its forms.
  */
-import { command, msg } from '../../../src/base/message.js'
-import { splitAtCommands } from '../../../src/features/dashboard/page/advice.js'
+import { command, msg } from '../../../src/base/message.ts'
+import { splitAtCommands } from '../../../src/features/dashboard/page/advice.ts'
 import { describe, expect, test } from '@jest/globals'
 import { text } from 'node:stream/consumers'
-import type { DoctorResponse } from '../../../src/client/change-schemas.js'
-import { findOutages, findUpSince } from '../../../src/features/dashboard/page/panels/outages.js'
-import type { DisplayEvent } from '../../../src/cli/layout/event-text.js'
-import { EvidenceLog } from '../../../src/gossip/table/evidence.js'
-import { WallTime } from '../../../src/gossip/table/wall-time.js'
-import { runCli } from '../../../src/cli/run.js'
-import * as drafts from '../../../src/features/dashboard/page/changes/draft.js'
+import type { DoctorResponse } from '../../../src/client/change-schemas.ts'
+import { findOutages, findUpSince } from '../../../src/features/dashboard/page/panels/outages.ts'
+import type { DisplayEvent } from '../../../src/cli/layout/event-text.ts'
+import { EvidenceLog } from '../../../src/gossip/table/evidence.ts'
+import { WallTime } from '../../../src/gossip/table/wall-time.ts'
+import { runCli } from '../../../src/cli/run.ts'
+import * as drafts from '../../../src/features/dashboard/page/changes/draft.ts'
 import {
   deleteRowDraft,
   writeRowDraft,
-} from '../../../src/features/dashboard/page/changes/row-drafts.js'
+} from '../../../src/features/dashboard/page/changes/row-drafts.ts'
 import {
   createHeadline,
   formatRestartSafety,
   formatToleranceWithHint,
-} from '../../../src/features/common/cli/headline.js'
+} from '../../../src/features/common/cli/headline.ts'
 import {
   isForgetSuggested,
   findSuggestedDraft,
-} from '../../../src/features/dashboard/page/changes/steps.js'
+} from '../../../src/features/dashboard/page/changes/steps.ts'
 import {
   appendEvents,
   buildHistory,
   getNodesAt,
   findUnavailableIntervals,
-} from '../../../src/features/dashboard/page/past/history.js'
-import { getRequestRate } from '../../../src/features/dashboard/page/live/view.js'
-import { getDrawnState } from '../../../src/features/dashboard/page/ring/node-styles.js'
-import { abbreviateNames, elideSharedAffixes } from '../../../src/cli/layout/short-names.js'
-import { computeTicks, createTimeline } from '../../../src/features/dashboard/page/past/timeline.js'
+} from '../../../src/features/dashboard/page/past/history.ts'
+import { getRequestRate } from '../../../src/features/dashboard/page/live/view.ts'
+import { getDrawnState } from '../../../src/features/dashboard/page/ring/node-styles.ts'
+import { abbreviateNames, elideSharedAffixes } from '../../../src/cli/layout/short-names.ts'
+import { computeTicks, createTimeline } from '../../../src/features/dashboard/page/past/timeline.ts'
 import {
   describeReplication,
   networkTopologyStrategy,
   parseReplication,
   simpleStrategy,
-} from '../../../src/ring/replication.js'
-import { FakeContext, sendJson, withServer } from '../../cli/fake-context.js'
-import { computeRangeArcs } from '../../../src/cli/layout/range-arcs.js'
-import { HEALTHY_DOCTOR, IDLE_MOVES } from '../../cli/idle-responses.js'
+} from '../../../src/ring/replication.ts'
+import { FakeContext, sendJson, withServer } from '../../cli/fake-context.ts'
+import { computeRangeArcs } from '../../../src/cli/layout/range-arcs.ts'
+import { HEALTHY_DOCTOR, IDLE_MOVES } from '../../cli/idle-responses.ts'
 
 const finding = (code: string, what: string, grave = false): DoctorResponse['findings'][number] => {
   return { code, grave, what, next: 'Do it.' }

@@ -2,25 +2,25 @@
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
 import * as v from 'valibot'
-import { assertDefined } from '../../../src/base/assert.js'
-import { responseSchemas } from '../../../src/client/response-schemas.js'
-import type { RingChange } from '../../../src/cluster/change-request.js'
-import { findKeyspace } from '../../../src/cluster/keyspace.js'
-import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
-import { createRangesReport } from '../../../src/reports/ranges.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { responseSchemas } from '../../../src/client/response-schemas.ts'
+import type { RingChange } from '../../../src/cluster/change-request.ts'
+import { findKeyspace } from '../../../src/cluster/keyspace.ts'
+import type { EncodedRecord } from '../../../src/cluster/record/record-codec.ts'
+import { createRangesReport } from '../../../src/reports/ranges.ts'
 import {
   groupByRack,
   LABEL_HEIGHT_PX,
   placeLabels,
   placeNodes,
   type DrawnNode,
-} from '../../../src/features/dashboard/page/ring/node-layout.js'
-import { assignColours } from '../../../src/cli/layout/node-colours.js'
+} from '../../../src/features/dashboard/page/ring/node-layout.ts'
+import { assignColours } from '../../../src/cli/layout/node-colours.ts'
 import {
   computeMovingArcs,
   computeRangeArcs,
   findArcAt,
-} from '../../../src/cli/layout/range-arcs.js'
+} from '../../../src/cli/layout/range-arcs.ts'
 import {
   applyChanges,
   bootstrapRing,
@@ -28,8 +28,8 @@ import {
   finishMoves,
   hostIdFor,
   withKeyspace,
-} from '../../cluster/fixture.js'
-import { createGossipView } from '../../cluster/views.js'
+} from '../../cluster/fixture.ts'
+import { createGossipView } from '../../cluster/views.ts'
 
 function createNodes(count: number, racks = 1): DrawnNode[] {
   return Array.from({ length: count }, (_, i) => {

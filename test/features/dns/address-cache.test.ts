@@ -1,8 +1,8 @@
 /** Tests the cache of the addresses of services' host names. */
 import { expect, jest, test } from '@jest/globals'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { Resolver } from '../../../src/agent/net/seeds.js'
-import { AddressCache } from '../../../src/features/dns/agent/address-cache.js'
+import type { Resolver } from '../../../src/agent/net/seeds.ts'
+import { AddressCache } from '../../../src/features/dns/agent/address-cache.ts'
 
 test('a host name keeps its addresses until a later lookup succeeds', async () => {
   const addresses = jest

@@ -8,10 +8,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { configurationOf, runAgent } from '../../../src/index.js'
-import { until } from '../../harness/until.js'
-import { freePort, freeAddress } from '../../harness/ports.js'
-import { RealAgents, waitForMembers } from '../doctor/advice/real-agents.js'
+import { configurationOf, runAgent } from '../../../src/index.ts'
+import { until } from '../../harness/until.ts'
+import { freePort, freeAddress } from '../../harness/ports.ts'
+import { RealAgents, waitForMembers } from '../doctor/advice/real-agents.ts'
 
 const INSTANCES = 100
 const OBSERVATION_MS = 60_000

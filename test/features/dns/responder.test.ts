@@ -1,10 +1,10 @@
 /** Tests DNS responses: names, records, sizes and protocol errors. */
 import { describe, expect, test } from '@jest/globals'
 import { decode, encode, type OptAnswer, type Packet, type RecordType } from 'dns-packet'
-import { Random } from '../../../src/base/random.js'
-import type { DetailedServiceInstance } from '../../../src/reports/service-metadata.js'
-import type { DnsZoneData } from '../../../src/features/dns/agent/names.js'
-import { buildDnsResponse, type DnsTransport } from '../../../src/features/dns/agent/responder.js'
+import { Random } from '../../../src/base/random.ts'
+import type { DetailedServiceInstance } from '../../../src/reports/service-metadata.ts'
+import type { DnsZoneData } from '../../../src/features/dns/agent/names.ts'
+import { buildDnsResponse, type DnsTransport } from '../../../src/features/dns/agent/responder.ts'
 
 const FORMERR = 1
 const NXDOMAIN = 3

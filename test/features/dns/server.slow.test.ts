@@ -5,12 +5,12 @@ import { createSocket } from 'node:dgram'
 import { Resolver } from 'node:dns/promises'
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import type { DnsZoneData } from '../../../src/features/dns/agent/names.js'
-import { openDns } from '../../../src/features/dns/agent/server.js'
-import { deferred } from '../../../src/agent/system/deferred.js'
-import { splitAddress } from '../../../src/base/address.js'
-import { until } from '../../harness/until.js'
-import { createTestScope } from '../../agent/test-scope.js'
+import type { DnsZoneData } from '../../../src/features/dns/agent/names.ts'
+import { openDns } from '../../../src/features/dns/agent/server.ts'
+import { deferred } from '../../../src/agent/system/deferred.ts'
+import { splitAddress } from '../../../src/base/address.ts'
+import { until } from '../../harness/until.ts'
+import { createTestScope } from '../../agent/test-scope.ts'
 
 let port = 0
 let resolver = new Resolver()

@@ -2,21 +2,21 @@
 import {
   EPHEMERAL_METADATA_KEY,
   REPLICA_STATE_METADATA_KEY,
-} from '../../../src/base/metadata-keys.js'
+} from '../../../src/base/metadata-keys.ts'
 import { expect, test } from '@jest/globals'
-import { createAdvice } from '../../../src/base/advice.js'
-import { encodeUtf8 } from '../../../src/base/utf8.js'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import type { FindingCode } from '../../../src/reports/finding.js'
-import { checkNotJoined } from '../../../src/reports/no-ring.js'
-import { encodeReplicaState, type ReplicaState } from '../../../src/reports/replica-state.js'
+import { createAdvice } from '../../../src/base/advice.ts'
+import { encodeUtf8 } from '../../../src/base/utf8.ts'
+import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
+import type { FindingCode } from '../../../src/reports/finding.ts'
+import { checkNotJoined } from '../../../src/reports/no-ring.ts'
+import { encodeReplicaState, type ReplicaState } from '../../../src/reports/replica-state.ts'
 import {
   applyChanges,
   bootstrapRing,
   hostIdFor,
   createJoiningNode,
   withKeyspace,
-} from '../../cluster/fixture.js'
+} from '../../cluster/fixture.ts'
 import {
   NOW,
   fourNodeRing,
@@ -27,8 +27,8 @@ import {
   allMembers,
   membersWithDown,
   KV_STORE_METADATA,
-} from '../../cluster/views.js'
-import { summarizeStep, findAdvisedSteps } from './advised-steps.js'
+} from '../../cluster/views.ts'
+import { summarizeStep, findAdvisedSteps } from './advised-steps.ts'
 
 test('an agent that expects more nodes says how many are missing, and advises no manual bootstrap', () => {
   const seeds = [{ address: '10.0.0.9:7946', state: 'trying', tries: 3 }] as const

@@ -4,21 +4,21 @@
  * to clear.
  */
 import { describe, expect, test } from '@jest/globals'
-import { formatStep } from '../../../src/base/advice.js'
+import { formatStep } from '../../../src/base/advice.ts'
 // Imported up front, because on a busy machine a lazy import can outlast the timeout of a command.
-import '../../../src/agent/api/changes.js'
-import { openApi } from '../../../src/agent/api/server.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { runCli } from '../../../src/cli/run.js'
-import { Node } from '../../../src/node/node.js'
-import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import { FINDINGS, type Finding, type FindingCode } from '../../../src/reports/finding.js'
-import { simpleStrategy } from '../../../src/ring/replication.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { FakeContext } from '../../cli/fake-context.js'
-import { readSources } from '../../harness/sources.js'
+import '../../../src/agent/api/changes.ts'
+import { openApi } from '../../../src/agent/api/server.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { runCli } from '../../../src/cli/run.ts'
+import { Node } from '../../../src/node/node.ts'
+import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
+import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
+import { FINDINGS, type Finding, type FindingCode } from '../../../src/reports/finding.ts'
+import { simpleStrategy } from '../../../src/ring/replication.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { FakeContext } from '../../cli/fake-context.ts'
+import { readSources } from '../../harness/sources.ts'
 import {
   bootstrapCluster,
   submitChange,
@@ -27,10 +27,10 @@ import {
   listRingMembers,
   waitForRingRecord,
   type BootstrappedCluster,
-} from '../../cluster/simulated/ring-helpers.js'
-import { nth, findEvents, getGossipView } from '../../gossip/simulated/cluster-helpers.js'
-import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
-import { runChecksAt } from './advice/findings.js'
+} from '../../cluster/simulated/ring-helpers.ts'
+import { nth, findEvents, getGossipView } from '../../gossip/simulated/cluster-helpers.ts'
+import { createVirtualAgentSources } from '../../agent/virtual-agent.ts'
+import { runChecksAt } from './advice/findings.ts'
 
 const SEED = 31
 

@@ -1,10 +1,10 @@
 /** Extracts and abbreviates the doctor's advice. */
-import type { AdvisedStep } from '../../../src/base/advice.js'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import type { FindingCode } from '../../../src/reports/finding.js'
-import type { RingView } from '../../../src/reports/ring-view.js'
-import type { GossipView } from '../../../src/gossip/view.js'
-import { NOW } from '../../cluster/views.js'
+import type { AdvisedStep } from '../../../src/base/advice.ts'
+import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
+import type { FindingCode } from '../../../src/reports/finding.ts'
+import type { RingView } from '../../../src/reports/ring-view.ts'
+import type { GossipView } from '../../../src/gossip/view.ts'
+import { NOW } from '../../cluster/views.ts'
 
 /** Summarizes a step without its prose, so that rewording the advice does not break these tests. */
 export function summarizeStep(step: AdvisedStep): string {

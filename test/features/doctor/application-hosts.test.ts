@@ -1,14 +1,14 @@
 /** Tests the doctor's findings on application hosts: their keys, and the rebuilds that they hold up. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import { FINDINGS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import { keepRootCauses } from '../../../src/features/doctor/core/root-causes.js'
-import type { MemberView } from '../../../src/gossip/view.js'
-import { createFinding, type Finding } from '../../../src/reports/finding.js'
-import { encodeFindings } from '../../../src/reports/findings-metadata.js'
-import type { KeyMismatch } from '../../../src/reports/findings/security-findings.js'
-import { bootstrapRing } from '../../cluster/fixture.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { FINDINGS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
+import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
+import { keepRootCauses } from '../../../src/features/doctor/core/root-causes.ts'
+import type { MemberView } from '../../../src/gossip/view.ts'
+import { createFinding, type Finding } from '../../../src/reports/finding.ts'
+import { encodeFindings } from '../../../src/reports/findings-metadata.ts'
+import type { KeyMismatch } from '../../../src/reports/findings/security-findings.ts'
+import { bootstrapRing } from '../../cluster/fixture.ts'
 import {
   createGossipView,
   createMember,
@@ -16,7 +16,7 @@ import {
   createRingView,
   fourNodeRing,
   NOW,
-} from '../../cluster/views.js'
+} from '../../cluster/views.ts'
 
 const HOST = { role: 'application-host' } as const
 

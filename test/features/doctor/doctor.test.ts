@@ -7,21 +7,21 @@ import {
   ENCRYPTION_METADATA_KEY,
   MISSED_WRITES_METADATA_KEY,
   STREAMING_METADATA_KEY,
-} from '../../../src/base/metadata-keys.js'
-import { rejectOperation } from '../../../src/cluster/plan/step.js'
+} from '../../../src/base/metadata-keys.ts'
+import { rejectOperation } from '../../../src/cluster/plan/step.ts'
 import { expect, test } from '@jest/globals'
-import { explainMissingRing } from '../../../src/reports/no-ring.js'
-import { formatSteps } from '../../../src/base/advice.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { encodeUtf8 } from '../../../src/base/utf8.js'
-import { encodeStreamProgress } from '../../../src/cluster/changes/wire/streaming-metadata.js'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import type { FindingCode } from '../../../src/reports/finding.js'
-import { encodeMissedWrites } from '../../../src/reports/missed-writes-metadata.js'
-import type { RingView } from '../../../src/reports/ring-view.js'
-import type { GossipView, MemberView } from '../../../src/gossip/view.js'
-import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
-import { encodeReplicaState } from '../../../src/reports/replica-state.js'
+import { explainMissingRing } from '../../../src/reports/no-ring.ts'
+import { formatSteps } from '../../../src/base/advice.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { encodeUtf8 } from '../../../src/base/utf8.ts'
+import { encodeStreamProgress } from '../../../src/cluster/changes/wire/streaming-metadata.ts'
+import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
+import type { FindingCode } from '../../../src/reports/finding.ts'
+import { encodeMissedWrites } from '../../../src/reports/missed-writes-metadata.ts'
+import type { RingView } from '../../../src/reports/ring-view.ts'
+import type { GossipView, MemberView } from '../../../src/gossip/view.ts'
+import { createFirstRecord } from '../../../src/cluster/plan/first-record.ts'
+import { encodeReplicaState } from '../../../src/reports/replica-state.ts'
 import {
   applyChanges,
   finishMoves,
@@ -29,7 +29,7 @@ import {
   hostIdFor,
   createJoiningNode,
   withKeyspace,
-} from '../../cluster/fixture.js'
+} from '../../cluster/fixture.ts'
 import {
   NOW,
   fourNodeRing,
@@ -42,8 +42,8 @@ import {
   createMemberWithFinding,
   KV_STORE_METADATA,
   withLockVoters,
-} from '../../cluster/views.js'
-import { summarizeStep, findAdvisedSteps } from './advised-steps.js'
+} from '../../cluster/views.ts'
+import { summarizeStep, findAdvisedSteps } from './advised-steps.ts'
 
 const ACCEPT_ENCRYPTION_METADATA = {
   key: ENCRYPTION_METADATA_KEY,

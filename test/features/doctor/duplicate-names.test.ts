@@ -1,10 +1,10 @@
 /** Tests that the doctor tells apart nodes with the same name. */
 import { expect, test } from '@jest/globals'
-import type { AdvisedStep } from '../../../src/base/advice.js'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
-import type { RingView } from '../../../src/reports/ring-view.js'
-import { applyChanges, bootstrapRing, hostIdFor, withKeyspace } from '../../cluster/fixture.js'
+import type { AdvisedStep } from '../../../src/base/advice.ts'
+import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
+import type { EncodedRecord } from '../../../src/cluster/record/record-codec.ts'
+import type { RingView } from '../../../src/reports/ring-view.ts'
+import { applyChanges, bootstrapRing, hostIdFor, withKeyspace } from '../../cluster/fixture.ts'
 import {
   NOW,
   fourNodeRing,
@@ -15,8 +15,8 @@ import {
   allMembers,
   membersWithDown,
   createMemberWithFinding,
-} from '../../cluster/views.js'
-import { summarizeStep, findAdvisedSteps } from './advised-steps.js'
+} from '../../cluster/views.ts'
+import { summarizeStep, findAdvisedSteps } from './advised-steps.ts'
 
 /**
  * Gives n3 the name of n4 and a recent start time, as if both ran on one host and n3 restarted

@@ -3,10 +3,10 @@
  * block progress, and what to do next.
  */
 import { expect, test } from '@jest/globals'
-import { ENCRYPTION_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import { encodeUtf8 } from '../../../src/base/utf8.js'
-import { checkEncryptionRollout } from '../../../src/features/doctor/core/encryption-findings.js'
-import type { MemberView } from '../../../src/gossip/view.js'
+import { ENCRYPTION_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
+import { encodeUtf8 } from '../../../src/base/utf8.ts'
+import { checkEncryptionRollout } from '../../../src/features/doctor/core/encryption-findings.ts'
+import type { MemberView } from '../../../src/gossip/view.ts'
 
 /** Builds a member from `NAME: MODE KEYS`. A `!` before the name means that the member is down. */
 function parseMember(spec: string): MemberView {

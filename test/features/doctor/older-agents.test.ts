@@ -1,20 +1,20 @@
 /** Tests that the views show an agent outside the ring that an upgrade has left behind. */
 import { expect, test } from '@jest/globals'
-import { BUILD_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import { formatStatusFooter } from '../../../src/cli/layout/status.js'
-import { encodeBuild } from '../../../src/cluster/changes/wire/build-metadata.js'
-import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
-import { encodeRecord } from '../../../src/cluster/record/record-codec.js'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import type { MemberView } from '../../../src/gossip/view.js'
-import { createClusterStatus } from '../../../src/reports/status.js'
+import { BUILD_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
+import { formatStatusFooter } from '../../../src/cli/layout/status.ts'
+import { encodeBuild } from '../../../src/cluster/changes/wire/build-metadata.ts'
+import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
+import { encodeRecord } from '../../../src/cluster/record/record-codec.ts'
+import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
+import type { MemberView } from '../../../src/gossip/view.ts'
+import { createClusterStatus } from '../../../src/reports/status.ts'
 import {
   createGossipView,
   createMember,
   createRingView,
   fourNodeRing,
   NOW,
-} from '../../cluster/views.js'
+} from '../../cluster/views.ts'
 
 const members = ['n1', 'n2', 'n3', 'n4'].map((name) => createMember(name))
 const upgradable = encodeRecord({ ...fourNodeRing.record, features: BASE_FEATURE_LEVEL })

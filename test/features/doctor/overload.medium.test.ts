@@ -1,12 +1,12 @@
 /** Tests when the doctor reports a lasting overload, and when it stops. */
 import { expect, test } from '@jest/globals'
-import type { Delay } from '../../../simulations/engine/delay.js'
-import { listHostFindings } from '../../../simulations/swarm/ring/simulated-parts/virtual-agent.js'
+import type { Delay } from '../../../simulations/engine/delay.ts'
+import { listHostFindings } from '../../../simulations/swarm/ring/simulated-parts/virtual-agent.ts'
 import {
   OVERLOAD_SAMPLE_INTERVAL_MS,
   OverloadTracker,
-} from '../../../src/features/doctor/core/overload-tracker.js'
-import { AssembledCluster } from '../../agent/assembled-cluster.js'
+} from '../../../src/features/doctor/core/overload-tracker.ts'
+import { AssembledCluster } from '../../agent/assembled-cluster.ts'
 
 const MINUTE = 60_000
 /** Like the wait in a queue, it differs from one message to the next. */

@@ -1,13 +1,13 @@
 /** The doctor reports a ring change only when it stops making progress. */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { STREAMING_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import { encodeStreamProgress } from '../../../src/cluster/changes/wire/streaming-metadata.js'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import { ProgressTracker } from '../../../src/features/doctor/core/progress-tracker.js'
-import { nth } from '../../gossip/simulated/cluster-helpers.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { STREAMING_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
+import { encodeStreamProgress } from '../../../src/cluster/changes/wire/streaming-metadata.ts'
+import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
+import { ProgressTracker } from '../../../src/features/doctor/core/progress-tracker.ts'
+import { nth } from '../../gossip/simulated/cluster-helpers.ts'
 import {
   bootstrapCluster,
   createShopKeyspace,
@@ -15,7 +15,7 @@ import {
   getRingView,
   startJoiningHost,
   submitChange,
-} from '../../cluster/simulated/ring-helpers.js'
+} from '../../cluster/simulated/ring-helpers.ts'
 
 const STEP_MS = 500
 

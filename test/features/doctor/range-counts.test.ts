@@ -1,8 +1,8 @@
 /** Tests the counts of unavailable and endangered ranges. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import { createRangeCounter } from '../../../src/features/doctor/core/range-counts.js'
-import { bootstrapRing, hostIdFor, withKeyspace } from '../../cluster/fixture.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { createRangeCounter } from '../../../src/features/doctor/core/range-counts.ts'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../cluster/fixture.ts'
 
 test.each([3, 4, 5])(
   'the at-risk count is the number of ranges that the worst further failure makes unavailable, at RF %i',

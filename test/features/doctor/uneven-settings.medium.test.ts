@@ -1,30 +1,30 @@
 /** Tests the comparison of the settings that all agents should share. */
 import { expect, test } from '@jest/globals'
-import { configurationOf } from '../../../src/agent/configuration/configuration.js'
+import { configurationOf } from '../../../src/agent/configuration/configuration.ts'
 import {
   encodeUniformSettings,
   LOCAL_LIMITS,
   uniformSettings,
-} from '../../../src/agent/configuration/uniform-settings.js'
-import { BUILD_METADATA_KEY, SETTINGS_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import { flagName, type Setting } from '../../../src/base/settings.js'
-import { encodeUtf8 } from '../../../src/base/utf8.js'
-import { runCli } from '../../../src/cli/run.js'
-import { clusterSettings } from '../../../src/cluster/cluster-settings.js'
-import { encodeBuild } from '../../../src/cluster/changes/wire/build-metadata.js'
-import { BASE_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
-import { encodeRecord } from '../../../src/cluster/record/record-codec.js'
-import { ringSettings } from '../../../src/cluster/ring-settings.js'
-import { checkUnevenSettings } from '../../../src/features/doctor/agent/uneven-settings.js'
-import { gossipSettings } from '../../../src/gossip/settings.js'
-import type { MemberView } from '../../../src/gossip/view.js'
-import { FakeContext } from '../../cli/fake-context.js'
+} from '../../../src/agent/configuration/uniform-settings.ts'
+import { BUILD_METADATA_KEY, SETTINGS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
+import { flagName, type Setting } from '../../../src/base/settings.ts'
+import { encodeUtf8 } from '../../../src/base/utf8.ts'
+import { runCli } from '../../../src/cli/run.ts'
+import { clusterSettings } from '../../../src/cluster/cluster-settings.ts'
+import { encodeBuild } from '../../../src/cluster/changes/wire/build-metadata.ts'
+import { BASE_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
+import { encodeRecord } from '../../../src/cluster/record/record-codec.ts'
+import { ringSettings } from '../../../src/cluster/ring-settings.ts'
+import { checkUnevenSettings } from '../../../src/features/doctor/agent/uneven-settings.ts'
+import { gossipSettings } from '../../../src/gossip/settings.ts'
+import type { MemberView } from '../../../src/gossip/view.ts'
+import { FakeContext } from '../../cli/fake-context.ts'
 import {
   createGossipView,
   createMember,
   createRingView,
   fourNodeRing,
-} from '../../cluster/views.js'
+} from '../../cluster/views.ts'
 
 type Settings = Readonly<Record<string, unknown>>
 

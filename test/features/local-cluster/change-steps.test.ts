@@ -1,19 +1,19 @@
 /** Tests which steps of a ring change are claimed, and how they share the terminal. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import { NO_COLOURS } from '../../../src/cli/command-context.js'
-import { UNKNOWN_CLUSTER } from '../../../src/cli/layout/cluster-watcher.js'
-import { formatEventSentence } from '../../../src/cli/layout/event.js'
-import { renderLiveView } from '../../../src/cli/layout/live-view.js'
-import { describeChange } from '../../../src/features/common/cli/change-description.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { NO_COLOURS } from '../../../src/cli/command-context.ts'
+import { UNKNOWN_CLUSTER } from '../../../src/cli/layout/cluster-watcher.ts'
+import { formatEventSentence } from '../../../src/cli/layout/event.ts'
+import { renderLiveView } from '../../../src/cli/layout/live-view.ts'
+import { describeChange } from '../../../src/features/common/cli/change-description.ts'
 import {
   StepTracker,
   type ChangeReport,
   type ChangeSteps,
-} from '../../../src/features/common/cli/change-steps.js'
-import { createChangePanel } from '../../../src/features/local-cluster/cli/change-panel.js'
-import { clusterStatus, nodeStatus } from '../../cli/fake-context.js'
-import { IDLE_MOVES } from '../../cli/idle-responses.js'
+} from '../../../src/features/common/cli/change-steps.ts'
+import { createChangePanel } from '../../../src/features/local-cluster/cli/change-panel.ts'
+import { clusterStatus, nodeStatus } from '../../cli/fake-context.ts'
+import { IDLE_MOVES } from '../../cli/idle-responses.ts'
 
 const createNodes = (length: number, load: number) =>
   Array.from({ length }, (_, i) => nodeStatus(i + 1, { ownership: 3 / length, load }))

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { expect, test } from '@jest/globals'
-import { shellQuote } from '../../../src/base/shell-quote.js'
-import { layOutHints, type Hint } from '../../../src/features/local-cluster/cli/hint-layout.js'
+import { shellQuote } from '../../../src/base/shell-quote.ts'
+import { layOutHints, type Hint } from '../../../src/features/local-cluster/cli/hint-layout.ts'
 
 const listHints = (flag: string): Hint[] => [
   [`failuredetector${flag}`, 'see the suspicion (phi) of each node'],

@@ -18,7 +18,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { withFileLock } from '../../../src/features/common/cli/file-lock.js'
+import { withFileLock } from '../../../src/features/common/cli/file-lock.ts'
 import {
   addAgent,
   requireLocalAgent,
@@ -26,63 +26,63 @@ import {
   planAgents,
   killAgent,
   setPaused,
-} from '../../../src/features/local-cluster/cli/cluster.js'
-import { findRequiredApi, startCluster } from '../../../src/features/local-cluster/cli/cluster.js'
-import { listLocalAgents } from '../../../src/cli/client/local-agents.js'
-import { resolveTargetUrl } from '../../../src/cli/client/target.js'
-import { watchCluster } from '../../../src/cli/layout/cluster-watcher.js'
-import { createAdvice, toApiStep } from '../../../src/base/advice.js'
-import { buildProgram } from '../../../src/cli/program.js'
-import { discardFailedAgent } from '../../../src/features/local-cluster/cli/discard.js'
-import { waitForOwnership } from '../../../src/features/local-cluster/cli/join-wait.js'
+} from '../../../src/features/local-cluster/cli/cluster.ts'
+import { findRequiredApi, startCluster } from '../../../src/features/local-cluster/cli/cluster.ts'
+import { listLocalAgents } from '../../../src/cli/client/local-agents.ts'
+import { resolveTargetUrl } from '../../../src/cli/client/target.ts'
+import { watchCluster } from '../../../src/cli/layout/cluster-watcher.ts'
+import { createAdvice, toApiStep } from '../../../src/base/advice.ts'
+import { buildProgram } from '../../../src/cli/program.ts'
+import { discardFailedAgent } from '../../../src/features/local-cluster/cli/discard.ts'
+import { waitForOwnership } from '../../../src/features/local-cluster/cli/join-wait.ts'
 import {
   findFreeBasePort,
   maxBasePort,
   isPortFree,
   getAgentPorts,
   findTakenPorts,
-} from '../../../src/features/local-cluster/cli/ports.js'
+} from '../../../src/features/local-cluster/cli/ports.ts'
 import {
   buildAgentArguments,
   sharedEnvironment,
   readStderrTail,
   signalAgent,
   spawnAgent,
-} from '../../../src/features/local-cluster/cli/process.js'
+} from '../../../src/features/local-cluster/cli/process.ts'
 import {
   readCommandLine,
   isPaused,
   isRunning,
   getAgentPaths,
-} from '../../../src/cli/client/local-agents.js'
+} from '../../../src/cli/client/local-agents.ts'
 import {
   createLocalState,
   readLocalState,
   recordAgentPid,
   writeLocalState,
-} from '../../../src/cli/client/local-cluster-state.js'
-import type { LocalAgent } from '../../../src/cli/client/local-cluster-state.js'
-import { expectsRing, formatDroppedFlags } from '../../../src/features/local-cluster/cli/up.js'
+} from '../../../src/cli/client/local-cluster-state.ts'
+import type { LocalAgent } from '../../../src/cli/client/local-cluster-state.ts'
+import { expectsRing, formatDroppedFlags } from '../../../src/features/local-cluster/cli/up.ts'
 import {
   seesAllUp,
   waitForClusterStart,
   waitForConvergence,
   waitForStableCluster,
-} from '../../../src/features/local-cluster/cli/convergence.js'
-import { runCli } from '../../../src/cli/run.js'
+} from '../../../src/features/local-cluster/cli/convergence.ts'
+import { runCli } from '../../../src/cli/run.ts'
 import {
   formatDirFlag,
   getInvocationName,
-} from '../../../src/features/local-cluster/cli/invocation.js'
-import { TEST_TIMEOUT_MS, until } from '../../harness/until.js'
+} from '../../../src/features/local-cluster/cli/invocation.ts'
+import { TEST_TIMEOUT_MS, until } from '../../harness/until.ts'
 import {
   FakeContext,
   clusterStatus,
   sendJson,
   nodeStatus,
   withServer,
-} from '../../cli/fake-context.js'
-import { IDLE_MOVES } from '../../cli/idle-responses.js'
+} from '../../cli/fake-context.ts'
+import { IDLE_MOVES } from '../../cli/idle-responses.ts'
 
 let dir = ''
 const children: ChildProcess[] = []

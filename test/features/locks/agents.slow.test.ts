@@ -3,9 +3,9 @@ import { expect, test } from '@jest/globals'
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import { schedule, type TaskContext } from 'node-cron'
 import { coordinatorOf, once } from '../../../examples/timers/once.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { until } from '../../harness/until.js'
-import { setUpAgentCleanup, startAgent, startRing } from './ring.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { until } from '../../harness/until.ts'
+import { setUpAgentCleanup, startAgent, startRing } from './ring.ts'
 
 setUpAgentCleanup()
 

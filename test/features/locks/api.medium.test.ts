@@ -1,9 +1,9 @@
 /** Tests the HTTP API for locks on a single-node ring. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import type { Agent } from '../../../src/index.js'
-import { until } from '../../harness/until.js'
-import { setUpAgentCleanup, startRing } from './ring.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { Agent } from '../../../src/index.ts'
+import { until } from '../../harness/until.ts'
+import { setUpAgentCleanup, startRing } from './ring.ts'
 
 setUpAgentCleanup()
 

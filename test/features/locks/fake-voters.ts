@@ -1,11 +1,11 @@
 /**
  * A fake node that grants locks immediately, in request order, for testing the agent's lock layer.
  */
-import type { LockCommand, LockEvent, AcquireWaitReason } from '../../../src/locks/lock-event.js'
-import type { Holder } from '../../../src/locks/lock.js'
-import type { LockHost } from '../../../src/features/locks/agent/locks.js'
-import { machineClock } from '../../../src/agent/system/clock.js'
-import { createTestScope } from '../../agent/test-scope.js'
+import type { LockCommand, LockEvent, AcquireWaitReason } from '../../../src/locks/lock-event.ts'
+import type { Holder } from '../../../src/locks/lock.ts'
+import type { LockHost } from '../../../src/features/locks/agent/locks.ts'
+import { machineClock } from '../../../src/agent/system/clock.ts'
+import { createTestScope } from '../../agent/test-scope.ts'
 
 export const fakeHolder: Holder = {
   session: { host: '00000000-0000-4000-8000-000000000001', generation: 1, number: 1, ttl: 10_000 },

@@ -1,16 +1,16 @@
 /** Tests when `POST /v1/fencing-floor` confirms a floor. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
+import { assertDefined } from '../../../src/base/assert.ts'
 import {
   createFencingFloorHandlers,
   fetchHighestToken,
-} from '../../../src/features/locks/agent/fencing-floor.js'
-import { AgentLocks } from '../../../src/features/locks/agent/locks.js'
-import { toClockBallot } from '../../../src/locks/clock-ballot.js'
-import { createVirtualAgentSources } from '../../agent/virtual-agent.js'
-import { bootstrapCluster, getRingRecord } from '../../cluster/simulated/ring-helpers.js'
-import { fourNodeRing, withLockVoters } from '../../cluster/views.js'
-import { FakeVoters } from './fake-voters.js'
+} from '../../../src/features/locks/agent/fencing-floor.ts'
+import { AgentLocks } from '../../../src/features/locks/agent/locks.ts'
+import { toClockBallot } from '../../../src/locks/clock-ballot.ts'
+import { createVirtualAgentSources } from '../../agent/virtual-agent.ts'
+import { bootstrapCluster, getRingRecord } from '../../cluster/simulated/ring-helpers.ts'
+import { fourNodeRing, withLockVoters } from '../../cluster/views.ts'
+import { FakeVoters } from './fake-voters.ts'
 
 const TIME = Date.UTC(2026, 2, 1)
 

@@ -1,11 +1,11 @@
 /** Tests `holderTimeout` in virtual time, on a model of Linux's tables. The judge uses the real ones. */
 import { expect, test } from '@jest/globals'
-import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import { silentLog } from '../../../src/agent/events/log.js'
-import { parseSocketRows } from '../../../src/agent/net/proc-net.js'
-import { HolderWatch } from '../../../src/features/locks/agent/holder-watch.js'
-import { createTestScope } from '../../agent/test-scope.js'
-import { VirtualTime } from '../../harness/virtual-time.js'
+import { configurationOf } from '../../../src/agent/configuration/configuration.ts'
+import { silentLog } from '../../../src/agent/events/log.ts'
+import { parseSocketRows } from '../../../src/agent/net/proc-net.ts'
+import { HolderWatch } from '../../../src/features/locks/agent/holder-watch.ts'
+import { createTestScope } from '../../agent/test-scope.ts'
+import { VirtualTime } from '../../harness/virtual-time.ts'
 
 const TIMEOUT_MS = 5000
 const INITIAL_RTO_MS = 200

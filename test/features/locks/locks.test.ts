@@ -1,13 +1,13 @@
 /** Tests the agent's lock API against fake voters that grant immediately. */
 import { beforeEach, expect, jest, test } from '@jest/globals'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { lead } from '../../../src/features/locks/agent/lead.js'
-import type { LockError } from '../../../src/features/locks/agent/lock-error.js'
-import { AgentLocks } from '../../../src/features/locks/agent/locks.js'
-import { until } from '../../harness/until.js'
-import { FakeVoters, fakeHolder } from './fake-voters.js'
-import { advanceUntil, advanceUntilSettled, withFakeTimers } from '../../harness/fake-timers.js'
-import { manualStep } from '../../../src/base/advice.js'
+import { lead } from '../../../src/features/locks/agent/lead.ts'
+import type { LockError } from '../../../src/features/locks/agent/lock-error.ts'
+import { AgentLocks } from '../../../src/features/locks/agent/locks.ts'
+import { until } from '../../harness/until.ts'
+import { FakeVoters, fakeHolder } from './fake-voters.ts'
+import { advanceUntil, advanceUntilSettled, withFakeTimers } from '../../harness/fake-timers.ts'
+import { manualStep } from '../../../src/base/advice.ts'
 
 let voters = new FakeVoters()
 let locks = new AgentLocks(voters)

@@ -5,11 +5,11 @@ import { expect, test } from '@jest/globals'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { stopVotingAfterLoss, writeStateLossMarker } from '../../../src/agent/disk/lost-state.js'
-import type { Database, StateEntry } from '../../../src/agent/disk/state-store.js'
-import type { NodeManifest } from '../../../src/agent/disk/node-manifest.js'
-import { NO_RING_OR_LOCKS } from '../../../src/node/restored-state.js'
-import { LockCluster } from '../../locks/lock-cluster.js'
+import { stopVotingAfterLoss, writeStateLossMarker } from '../../../src/agent/disk/lost-state.ts'
+import type { Database, StateEntry } from '../../../src/agent/disk/state-store.ts'
+import type { NodeManifest } from '../../../src/agent/disk/node-manifest.ts'
+import { NO_RING_OR_LOCKS } from '../../../src/node/restored-state.ts'
+import { LockCluster } from '../../locks/lock-cluster.ts'
 
 /** Returns what an agent stores after a loss, if no record on its disk makes it a lock voter. */
 async function storeLoss(hostId: string): Promise<Map<string, Uint8Array>> {

@@ -3,11 +3,11 @@ import { afterEach, expect, jest, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { writeKeyring } from '../../../src/agent/disk/keyring-file.js'
-import { generateKey } from '../../../src/agent/keys/keyring.js'
-import { DatagramTransport } from '../../../src/agent/net/datagrams.js'
-import { until } from '../../harness/until.js'
-import { setUpAgentCleanup, startRing } from './ring.js'
+import { writeKeyring } from '../../../src/agent/disk/keyring-file.ts'
+import { generateKey } from '../../../src/agent/keys/keyring.ts'
+import { DatagramTransport } from '../../../src/agent/net/datagrams.ts'
+import { until } from '../../harness/until.ts'
+import { setUpAgentCleanup, startRing } from './ring.ts'
 
 setUpAgentCleanup()
 afterEach(() => void jest.restoreAllMocks())

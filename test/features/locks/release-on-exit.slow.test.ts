@@ -6,10 +6,10 @@ import { copyFile, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { openUserDirectory } from '../../../src/agent/disk/user-directory.js'
-import { ensureBuilt } from '../../harness/built.js'
-import { until } from '../../harness/until.js'
-import { setUpAgentCleanup, startAgent } from './ring.js'
+import { openUserDirectory } from '../../../src/agent/disk/user-directory.ts'
+import { ensureBuilt } from '../../harness/built.ts'
+import { until } from '../../harness/until.ts'
+import { setUpAgentCleanup, startAgent } from './ring.ts'
 
 beforeAll(ensureBuilt)
 setUpAgentCleanup()

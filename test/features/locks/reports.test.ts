@@ -4,13 +4,13 @@ import { EventEmitter } from 'node:events'
 import {
   createLockReportHandlers,
   MAX_WATCHED_LOCKS,
-} from '../../../src/features/locks/agent/lock-reports.js'
-import type { RouteRequest } from '../../../src/agent/api/route-handler.js'
-import type { AgentLocks } from '../../../src/features/locks/agent/locks.js'
-import { until } from '../../harness/until.js'
-import { bootstrapRing, hostIdFor } from '../../cluster/fixture.js'
-import { withFeatures } from '../../agent/fake-sources.js'
-import { createRingSources } from '../../agent/large-ring.js'
+} from '../../../src/features/locks/agent/lock-reports.ts'
+import type { RouteRequest } from '../../../src/agent/api/route-handler.ts'
+import type { AgentLocks } from '../../../src/features/locks/agent/locks.ts'
+import { until } from '../../harness/until.ts'
+import { bootstrapRing, hostIdFor } from '../../cluster/fixture.ts'
+import { withFeatures } from '../../agent/fake-sources.ts'
+import { createRingSources } from '../../agent/large-ring.ts'
 
 const createSources = () => withFeatures(createRingSources(bootstrapRing('n1', 'n2')))
 

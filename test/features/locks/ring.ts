@@ -9,8 +9,8 @@ import {
   type Agent,
   type AgentOptions,
   type AgentSettings,
-} from '../../../src/index.js'
-import { TEST_TIMEOUT_MS, until } from '../../harness/until.js'
+} from '../../../src/index.ts'
+import { TEST_TIMEOUT_MS, until } from '../../harness/until.ts'
 
 let base = ''
 /** The agents to stop after each test. */

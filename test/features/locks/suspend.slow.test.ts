@@ -4,8 +4,8 @@
  */
 import { beforeAll, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
-import { ensureBuilt } from '../../harness/built.js'
-import { TEST_TIMEOUT_MS } from '../../harness/until.js'
+import { ensureBuilt } from '../../harness/built.ts'
+import { TEST_TIMEOUT_MS } from '../../harness/until.ts'
 
 const PROGRAM = `
   import { once } from 'node:events'

@@ -5,8 +5,8 @@ import {
   NO_SPARE_WARNING_DELAY_MS,
   VoterWatch,
   type VoterShortage,
-} from '../../../src/features/locks/agent/voter-watch.js'
-import { AssembledCluster } from '../../agent/assembled-cluster.js'
+} from '../../../src/features/locks/agent/voter-watch.ts'
+import { AssembledCluster } from '../../agent/assembled-cluster.ts'
 
 /** Forms a ring in which n1 watches the lock voters. */
 async function formWatchedRing(size: number) {

@@ -4,16 +4,16 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { NodeStatus } from '../../../src/reports/status.js'
-import { NO_COLOURS } from '../../../src/cli/command-context.js'
+import type { NodeStatus } from '../../../src/reports/status.ts'
+import { NO_COLOURS } from '../../../src/cli/command-context.ts'
 import {
   renderTop,
   type TopDetails,
   type TopView,
-} from '../../../src/features/monitoring/cli/top-layout.js'
-import { visibleLength } from '../../../src/cli/terminal/clip.js'
-import { runCli } from '../../../src/cli/run.js'
-import { until } from '../../harness/until.js'
+} from '../../../src/features/monitoring/cli/top-layout.ts'
+import { visibleLength } from '../../../src/cli/terminal/clip.ts'
+import { runCli } from '../../../src/cli/run.ts'
+import { until } from '../../harness/until.ts'
 import {
   clusterStatus,
   FakeContext,
@@ -21,8 +21,8 @@ import {
   sendJson,
   nodeStatus,
   withServer,
-} from '../../cli/fake-context.js'
-import { HEALTHY_DOCTOR, IDLE_MOVES } from '../../cli/idle-responses.js'
+} from '../../cli/fake-context.ts'
+import { HEALTHY_DOCTOR, IDLE_MOVES } from '../../cli/idle-responses.ts'
 
 const NOW = Date.UTC(2026, 2, 1, 12, 0, 0)
 const DOWN = { code: 'node.down', grave: false, what: 'n2 is down', next: 'Start it again.' }

@@ -1,13 +1,13 @@
 /** Tests that a sampled band looks like the full one. */
 import { expect, test } from '@jest/globals'
-import { Random } from '../../../src/base/random.js'
+import { Random } from '../../../src/base/random.ts'
 import {
   sampleArcs,
   SLICE_COUNT,
   type NodeArc,
-} from '../../../src/features/planner/core/arc-sampling.js'
-import { rangeFraction } from '../../../src/ring/range.js'
-import { MIN_TOKEN, offsetToken } from '../../../src/ring/token.js'
+} from '../../../src/features/planner/core/arc-sampling.ts'
+import { rangeFraction } from '../../../src/ring/range.ts'
+import { MIN_TOKEN, offsetToken } from '../../../src/ring/token.ts'
 
 function createArc(node: string, from: number, to: number): NodeArc {
   return { node, range: { left: offsetToken(MIN_TOKEN, from), right: offsetToken(MIN_TOKEN, to) } }

@@ -3,16 +3,16 @@
  * rendering.
  */
 import { describe, expect, test } from '@jest/globals'
-import { formatBytes, formatSeconds } from '../../../src/base/quantity.js'
-import { renderPlanPage } from '../../../src/features/planner/core/plan-report.js'
-import { drawPlan } from '../../../src/features/planner/core/plan-diagram.js'
-import { sumMovements, createPlacement, planChange, type Plan } from '../../../src/ring/plan.js'
-import { OFFLINE_PLANNER, type WhatIf } from '../../../src/ring/what-if.js'
-import { formatToken, tokenOf } from '../../../src/ring/token.js'
-import { Ring } from '../../../src/ring/ring.js'
-import { renderOwnershipChart } from '../../../src/ring/terminal-chart.js'
-import { parseTopology, type Topology, type TopologyProblem } from '../../../src/ring/topology.js'
-import { findPlacementWarnings } from '../../../src/ring/warnings.js'
+import { formatBytes, formatSeconds } from '../../../src/base/quantity.ts'
+import { renderPlanPage } from '../../../src/features/planner/core/plan-report.ts'
+import { drawPlan } from '../../../src/features/planner/core/plan-diagram.ts'
+import { sumMovements, createPlacement, planChange, type Plan } from '../../../src/ring/plan.ts'
+import { OFFLINE_PLANNER, type WhatIf } from '../../../src/ring/what-if.ts'
+import { formatToken, tokenOf } from '../../../src/ring/token.ts'
+import { Ring } from '../../../src/ring/ring.ts'
+import { renderOwnershipChart } from '../../../src/ring/terminal-chart.ts'
+import { parseTopology, type Topology, type TopologyProblem } from '../../../src/ring/topology.ts'
+import { findPlacementWarnings } from '../../../src/ring/warnings.ts'
 
 const node = (name: string, rack: string, ...tokens: string[]): object => ({
   name,

@@ -1,15 +1,15 @@
 /** Tests that `murmur plan` reads a ring from each kind of source that operators have. */
 import { expect, test } from '@jest/globals'
 import { Readable } from 'node:stream'
-import { Random } from '../../../src/base/random.js'
-import { formatRing } from '../../../src/cli/layout/ring.js'
-import type { RingResponse } from '../../../src/client/response-schemas.js'
-import { buildProgram } from '../../../src/cli/program.js'
-import { importRingJson } from '../../../src/features/planner/cli/agent-formats.js'
-import { createFailurePlan } from '../../../src/features/planner/cli/plan-failures.js'
-import { createPlanInput } from '../../../src/features/planner/cli/plan-input.js'
-import { FakeContext, nodeStatus } from '../../cli/fake-context.js'
-import { parseCassandraText } from '../../../src/features/planner/cli/cassandra-formats.js'
+import { Random } from '../../../src/base/random.ts'
+import { formatRing } from '../../../src/cli/layout/ring.ts'
+import type { RingResponse } from '../../../src/client/response-schemas.ts'
+import { buildProgram } from '../../../src/cli/program.ts'
+import { importRingJson } from '../../../src/features/planner/cli/agent-formats.ts'
+import { createFailurePlan } from '../../../src/features/planner/cli/plan-failures.ts'
+import { createPlanInput } from '../../../src/features/planner/cli/plan-input.ts'
+import { FakeContext, nodeStatus } from '../../cli/fake-context.ts'
+import { parseCassandraText } from '../../../src/features/planner/cli/cassandra-formats.ts'
 
 interface NodeOwnership {
   readonly name: string

@@ -7,11 +7,11 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { Command } from 'commander'
 import * as v from 'valibot'
-import { CommandFailure } from '../../../src/cli/failure.js'
-import { commands as planner } from '../../../src/features/planner/cli/index.js'
-import { addTokenCommand } from '../../../src/cli/token-command.js'
-import { parseTopology } from '../../../src/ring/topology.js'
-import { FakeContext } from '../../cli/fake-context.js'
+import { CommandFailure } from '../../../src/cli/failure.ts'
+import { commands as planner } from '../../../src/features/planner/cli/index.ts'
+import { addTokenCommand } from '../../../src/cli/token-command.ts'
+import { parseTopology } from '../../../src/ring/topology.ts'
+import { FakeContext } from '../../cli/fake-context.ts'
 
 const file = new URL('../../../examples/topologies/three-racks.json', import.meta.url)
 const Replicas = v.object({

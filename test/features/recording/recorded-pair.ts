@@ -1,13 +1,13 @@
 /** Two nodes that gossip in virtual time. The inputs of the first are recorded. */
-import { assertDefined } from '../../../src/base/assert.js'
-import type { Effect, Machine } from '../../../src/base/machine.js'
-import { Random } from '../../../src/base/random.js'
-import { Recorder } from '../../../src/features/recording/agent/recorder.js'
-import type { RecordingFiles } from '../../../src/features/recording/agent/files.js'
-import { Node, type NodeCommand, type NodeEvent } from '../../../src/node/node.js'
-import { hostIdFromWords } from '../../../src/gossip/identity.js'
-import { createGossipSettings } from '../../../src/gossip/settings.js'
-import { createTestScope } from '../../agent/test-scope.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { Effect, Machine } from '../../../src/base/machine.ts'
+import { Random } from '../../../src/base/random.ts'
+import { Recorder } from '../../../src/features/recording/agent/recorder.ts'
+import type { RecordingFiles } from '../../../src/features/recording/agent/files.ts'
+import { Node, type NodeCommand, type NodeEvent } from '../../../src/node/node.ts'
+import { hostIdFromWords } from '../../../src/gossip/identity.ts'
+import { createGossipSettings } from '../../../src/gossip/settings.ts'
+import { createTestScope } from '../../agent/test-scope.ts'
 
 const WALL_START_MS = Date.UTC(2026, 2, 1, 12)
 const LATENCY_MS = 0.25

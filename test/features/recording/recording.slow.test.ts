@@ -11,31 +11,31 @@ import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { deflateSync } from 'node:zlib'
-import { listSegmentNumbers, RecordingFiles } from '../../../src/features/recording/agent/files.js'
-import { parseNodeCommand } from '../../../src/features/recording/agent/node-command.js'
-import { Recording } from '../../../src/features/recording/agent/recording.js'
+import { listSegmentNumbers, RecordingFiles } from '../../../src/features/recording/agent/files.ts'
+import { parseNodeCommand } from '../../../src/features/recording/agent/node-command.ts'
+import { Recording } from '../../../src/features/recording/agent/recording.ts'
 import {
   Replayer,
   type ReplayResult,
   type StopCondition,
-} from '../../../simulations/replay/replayer.js'
+} from '../../../simulations/replay/replayer.ts'
 import {
   encodeSegmentHeader,
   MAX_SNAPSHOT_BYTES,
-} from '../../../src/features/recording/agent/segment.js'
-import { openRecorder } from '../../../src/features/recording/agent/recorder.js'
-import { deferred } from '../../../src/agent/system/deferred.js'
-import { getVersion } from '../../../src/agent/system/release.js'
-import { silentLog, type Log } from '../../../src/agent/events/log.js'
-import { Bug, assertDefined } from '../../../src/base/assert.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import type { NodeCommand } from '../../../src/node/node.js'
-import { serializeNode } from '../../../src/features/recording/core/node-snapshot.js'
-import { until } from '../../harness/until.js'
-import { RecordedPair } from './recorded-pair.js'
-import { createTestScope } from '../../agent/test-scope.js'
-import type { StartupContext } from '../../../src/agent/feature.js'
-import type { Configuration } from '../../../src/agent/configuration/configuration.js'
+} from '../../../src/features/recording/agent/segment.ts'
+import { openRecorder } from '../../../src/features/recording/agent/recorder.ts'
+import { deferred } from '../../../src/agent/system/deferred.ts'
+import { getVersion } from '../../../src/agent/system/release.ts'
+import { silentLog, type Log } from '../../../src/agent/events/log.ts'
+import { Bug, assertDefined } from '../../../src/base/assert.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import type { NodeCommand } from '../../../src/node/node.ts'
+import { serializeNode } from '../../../src/features/recording/core/node-snapshot.ts'
+import { until } from '../../harness/until.ts'
+import { RecordedPair } from './recorded-pair.ts'
+import { createTestScope } from '../../agent/test-scope.ts'
+import type { StartupContext } from '../../../src/agent/feature.ts'
+import type { Configuration } from '../../../src/agent/configuration/configuration.ts'
 
 const UNTIL_END: StopCondition = { kind: 'end' }
 

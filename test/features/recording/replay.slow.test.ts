@@ -7,17 +7,17 @@ import type { ChildProcess } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { assertDefined } from '../../../src/base/assert.js'
-import { parseReplayTime } from '../../../src/features/recording/cli/index.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { parseReplayTime } from '../../../src/features/recording/cli/index.ts'
 import {
   ensureBuilt,
   waitForExit,
   freeBasePort,
   LiveCluster,
   type CommandResult,
-} from '../../harness/live-cluster.js'
-import { sample } from '../../harness/soak.js'
-import { awaitWithTimeout, until } from '../../harness/until.js'
+} from '../../harness/live-cluster.ts'
+import { sample } from '../../harness/soak.ts'
+import { awaitWithTimeout, until } from '../../harness/until.ts'
 
 const ALL_NODES = ['n1', 'n2', 'n3', ...sample(['n4', 'n5'], [])]
 const SURVIVORS = ALL_NODES.filter((name) => name !== 'n3')

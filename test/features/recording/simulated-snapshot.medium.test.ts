@@ -4,19 +4,19 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { crc32 } from 'node:zlib'
-import { at, assertDefined } from '../../../src/base/assert.js'
-import { Random } from '../../../src/base/random.js'
+import { at, assertDefined } from '../../../src/base/assert.ts'
+import { Random } from '../../../src/base/random.ts'
 import {
   nodeClasses,
   deserializeNode,
   serializeNode,
-} from '../../../src/features/recording/core/node-snapshot.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { sample } from '../../harness/soak.js'
-import { readSources } from '../../harness/sources.js'
-import { bootstrapCluster } from '../../cluster/simulated/ring-helpers.js'
-import { findEvents } from '../../gossip/simulated/cluster-helpers.js'
+} from '../../../src/features/recording/core/node-snapshot.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { sample } from '../../harness/soak.ts'
+import { readSources } from '../../harness/sources.ts'
+import { bootstrapCluster } from '../../cluster/simulated/ring-helpers.ts'
+import { findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 
 const SEEDS = sample([1, 2], [2])
 const DURATION_MS = 90_000

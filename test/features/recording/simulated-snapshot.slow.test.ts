@@ -4,9 +4,9 @@
  */
 import { expect, test } from '@jest/globals'
 import ts from 'typescript'
-import { assertDefined } from '../../../src/base/assert.js'
-import { TYPED_ARRAY_CLASSES } from '../../../src/features/recording/core/snapshot-writer.js'
-import { nodeClasses } from '../../../src/features/recording/core/node-snapshot.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { TYPED_ARRAY_CLASSES } from '../../../src/features/recording/core/snapshot-writer.ts'
+import { nodeClasses } from '../../../src/features/recording/core/node-snapshot.ts'
 
 const FILE = 'src/node/node.ts'
 const COLLECTION = /^(Readonly)?(Array|Map|Set)$/

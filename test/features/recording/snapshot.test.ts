@@ -4,14 +4,14 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { Bug } from '../../../src/base/assert.js'
-import { Random } from '../../../src/base/random.js'
-import { readSnapshot } from '../../../src/features/recording/core/snapshot-reader.js'
+import { Bug } from '../../../src/base/assert.ts'
+import { Random } from '../../../src/base/random.ts'
+import { readSnapshot } from '../../../src/features/recording/core/snapshot-reader.ts'
 import {
   writeSnapshot,
   type SnapshotClasses,
-} from '../../../src/features/recording/core/snapshot-writer.js'
-import { snapshotLeaves } from './arbitrary.js'
+} from '../../../src/features/recording/core/snapshot-writer.ts'
+import { snapshotLeaves } from './arbitrary.ts'
 
 class Inner {
   private readonly list = new Float64Array([1.5, -0, NaN])

@@ -2,13 +2,13 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { writeKeyring } from '../../../src/agent/disk/keyring-file.js'
-import { generateKey, type Keyring } from '../../../src/agent/keys/keyring.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { callAgent } from '../../../src/cli/client/api.js'
-import type { Agent } from '../../../src/compose/agent.js'
-import { freeAddress } from '../../harness/ports.js'
-import { until } from '../../harness/until.js'
+import { writeKeyring } from '../../../src/agent/disk/keyring-file.ts'
+import { generateKey, type Keyring } from '../../../src/agent/keys/keyring.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { callAgent } from '../../../src/cli/client/api.ts'
+import type { Agent } from '../../../src/compose/agent.ts'
+import { freeAddress } from '../../harness/ports.ts'
+import { until } from '../../harness/until.ts'
 import {
   listFindings,
   RealAgents,
@@ -17,7 +17,7 @@ import {
   waitForMembers,
   waitForRow,
   writeRow,
-} from '../doctor/advice/real-agents.js'
+} from '../doctor/advice/real-agents.ts'
 
 let agents: RealAgents
 beforeEach(() => void (agents = new RealAgents()))

@@ -7,20 +7,20 @@ import { setImmediate as turn } from 'node:timers/promises'
 import {
   SERVICES_METADATA_KEY,
   UNHEALTHY_SERVICES_METADATA_KEY,
-} from '../../../src/base/metadata-keys.js'
-import { World } from '../../../simulations/engine/world.js'
-import { toEventPayload } from '../../../src/agent/events/events.js'
-import { Catalogue } from '../../../src/features/services/agent/catalogue.js'
-import { handleDiscoveryCall } from '../../../src/features/consul/agent/discovery.js'
-import { noServices } from './no-services.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { isLockEvent } from '../../../src/locks/lock-event.js'
+} from '../../../src/base/metadata-keys.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { toEventPayload } from '../../../src/agent/events/events.ts'
+import { Catalogue } from '../../../src/features/services/agent/catalogue.ts'
+import { handleDiscoveryCall } from '../../../src/features/consul/agent/discovery.ts'
+import { noServices } from './no-services.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { isLockEvent } from '../../../src/locks/lock-event.ts'
 import {
   encodeServices,
   encodeServiceHealth,
   listClusterServices,
-} from '../../../src/reports/service-metadata.js'
-import { createTestScope } from '../../agent/test-scope.js'
+} from '../../../src/reports/service-metadata.ts'
+import { createTestScope } from '../../agent/test-scope.ts'
 
 const WEB = { id: 'web', name: 'web', host: '', port: 80, tags: [], texts: [] }
 

@@ -1,9 +1,9 @@
 /** Tests `murmur services` and `murmur service` against a stub agent. */
 import { expect, test } from '@jest/globals'
 import type { ServerResponse } from 'node:http'
-import { runCli } from '../../../src/cli/run.js'
-import { until } from '../../harness/until.js'
-import { FakeContext, makeHostId, sendJson, withServer } from '../../cli/fake-context.js'
+import { runCli } from '../../../src/cli/run.ts'
+import { until } from '../../harness/until.ts'
+import { FakeContext, makeHostId, sendJson, withServer } from '../../cli/fake-context.ts'
 
 const web = {
   ...{ id: 'web:80', name: 'web', address: '10.0.0.1:80', tags: [], texts: {}, state: 'up' },

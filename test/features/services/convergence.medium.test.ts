@@ -3,22 +3,22 @@
  * node lists exactly what the others last announced, and the services of a dead node as down.
  */
 import { expect, test } from '@jest/globals'
-import { injectFault, type Fault } from '../../../simulations/engine/fault.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { getOrCompute } from '../../../src/base/cache.js'
-import type { Millis } from '../../../src/base/machine.js'
+import { injectFault, type Fault } from '../../../simulations/engine/fault.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { getOrCompute } from '../../../src/base/cache.ts'
+import type { Millis } from '../../../src/base/machine.ts'
 import {
   SERVICES_METADATA_KEY,
   UNHEALTHY_SERVICES_METADATA_KEY,
-} from '../../../src/base/metadata-keys.js'
-import { Random } from '../../../src/base/random.js'
-import { Catalogue } from '../../../src/features/services/agent/catalogue.js'
-import type { Node } from '../../../src/node/node.js'
-import { encodeServiceHealth, encodeServices } from '../../../src/reports/service-metadata.js'
-import { createTestScope } from '../../agent/test-scope.js'
-import { sample } from '../../harness/soak.js'
+} from '../../../src/base/metadata-keys.ts'
+import { Random } from '../../../src/base/random.ts'
+import { Catalogue } from '../../../src/features/services/agent/catalogue.ts'
+import type { Node } from '../../../src/node/node.ts'
+import { encodeServiceHealth, encodeServices } from '../../../src/reports/service-metadata.ts'
+import { createTestScope } from '../../agent/test-scope.ts'
+import { sample } from '../../harness/soak.ts'
 
 const SEED_COUNT = sample(300, 4)
 const FAULT_COUNT = 20

@@ -1,6 +1,6 @@
 /** A fake view of the network, in which one address of this host plays another host. */
 import { isIP } from 'node:net'
-import type { HostNetwork } from '../../../src/features/services/agent/check-targets.js'
+import type { HostNetwork } from '../../../src/features/services/agent/check-targets.ts'
 
 /** A connection to it reaches a server on 127.0.0.1, the only loopback address of macOS. */
 export const FOREIGN_ADDRESS = '0.0.0.0'

@@ -6,8 +6,8 @@ import {
   ListeningPorts,
   parseListeningSockets,
   findListeningSockets,
-} from '../../../src/features/services/agent/listening-ports.js'
-import { freePort } from '../../harness/ports.js'
+} from '../../../src/features/services/agent/listening-ports.ts'
+import { freePort } from '../../harness/ports.ts'
 
 const PROC_NET_TCP = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
    0: 0500000A:1F90 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 1 1 0 100 0 0 10 0
@@ -66,7 +66,7 @@ testOnLinux('running out of file descriptors does not make all servers look stop
       })
       process.stdout.write('')
     })`
-  const script = 'ulimit -n 200; exec "$0" --import tsx --input-type=module -e "$1"'
+  const script = 'ulimit -n 200; exec "$0" --input-type=module -e "$1"'
   expect(execFileSync('sh', ['-c', script, process.execPath, code], { encoding: 'utf8' })).toBe(
     'true',
   )

@@ -1,5 +1,5 @@
 /** Service sources for a fake agent that has no services. */
-import type { ServiceSources } from '../../../src/features/services/agent/services.js'
+import type { ServiceSources } from '../../../src/features/services/agent/services.ts'
 
 const self = { name: 'n1', hostId: 'h1', address: '127.0.0.1:7946', dc: 'dc1', rack: 'r1' }
 

@@ -2,15 +2,15 @@
 import { afterEach, expect, test } from '@jest/globals'
 import { createServer, type Server } from 'node:http'
 import { createServer as createTcpServer } from 'node:net'
-import { CheckTargets } from '../../../src/features/services/agent/check-targets.js'
-import { checkHttp, type ProbeOptions } from '../../../src/features/services/agent/probes.js'
+import { CheckTargets } from '../../../src/features/services/agent/check-targets.ts'
+import { checkHttp, type ProbeOptions } from '../../../src/features/services/agent/probes.ts'
 import {
   createPlainHttpProbe,
   type HttpProbe,
-} from '../../../src/features/services/agent/registration.js'
-import { TEST_TIMEOUT_MS } from '../../harness/until.js'
-import { createHostNetwork, FOREIGN_ADDRESS } from './host-network.js'
-import { listen } from './servers.js'
+} from '../../../src/features/services/agent/registration.ts'
+import { TEST_TIMEOUT_MS } from '../../harness/until.ts'
+import { createHostNetwork, FOREIGN_ADDRESS } from './host-network.ts'
+import { listen } from './servers.ts'
 
 const servers: Server[] = []
 

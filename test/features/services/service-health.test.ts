@@ -1,13 +1,13 @@
 /** Tests how check results become a check's status, and problems become a service's state. */
 import { expect, test } from '@jest/globals'
-import type { CheckStatus } from '../../../src/reports/service-metadata.js'
-import { CheckState } from '../../../src/features/services/agent/check-state.js'
+import type { CheckStatus } from '../../../src/reports/service-metadata.ts'
+import { CheckState } from '../../../src/features/services/agent/check-state.ts'
 import {
   DEFAULT_CHECK_POLICY,
   listChecks,
   type CheckPolicy,
-} from '../../../src/features/services/agent/registration.js'
-import { ServiceHealth } from '../../../src/features/services/agent/service-health.js'
+} from '../../../src/features/services/agent/registration.ts'
+import { ServiceHealth } from '../../../src/features/services/agent/service-health.ts'
 
 const SECOND = 1000
 const STATUSES: Readonly<Record<string, CheckStatus>> = {

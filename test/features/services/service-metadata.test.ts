@@ -1,7 +1,7 @@
 /** Tests the gossip encoding of services, and that older agents can still read it. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { choice, decodePrefix, list, pair, struct, text, u16 } from '../../../src/base/codec.js'
+import { choice, decodePrefix, list, pair, struct, text, u16 } from '../../../src/base/codec.ts'
 import {
   canPublishServices,
   decodeServiceHealth,
@@ -10,7 +10,7 @@ import {
   encodeServices,
   type AgentHealth,
   type PublishedService,
-} from '../../../src/reports/service-metadata.js'
+} from '../../../src/reports/service-metadata.ts'
 
 // The formats of the released agents, which allow trailing bytes. Do not change them.
 const releasedServices = list(

@@ -2,23 +2,23 @@
  * Tests the local services of an agent: health checks, persistence, and the metadata that it
  * gossips.
  */
-import { checkCommand } from '../../../src/features/services/agent/probes.js'
+import { checkCommand } from '../../../src/features/services/agent/probes.ts'
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { CheckTargets } from '../../../src/features/services/agent/check-targets.js'
-import { PersistedServices } from '../../../src/features/services/agent/persisted-services.js'
-import { decodeServices, decodeServiceHealth } from '../../../src/reports/service-metadata.js'
-import { DEFAULT_CHECK_POLICY } from '../../../src/features/services/agent/registration.js'
-import { LocalServices } from '../../../src/features/services/agent/services.js'
-import type { Finding } from '../../../src/reports/finding.js'
-import { until } from '../../harness/until.js'
-import { createHostNetwork } from './host-network.js'
-import { createTestScope } from '../../agent/test-scope.js'
-import { freePort } from '../../harness/ports.js'
+import { CheckTargets } from '../../../src/features/services/agent/check-targets.ts'
+import { PersistedServices } from '../../../src/features/services/agent/persisted-services.ts'
+import { decodeServices, decodeServiceHealth } from '../../../src/reports/service-metadata.ts'
+import { DEFAULT_CHECK_POLICY } from '../../../src/features/services/agent/registration.ts'
+import { LocalServices } from '../../../src/features/services/agent/services.ts'
+import type { Finding } from '../../../src/reports/finding.ts'
+import { until } from '../../harness/until.ts'
+import { createHostNetwork } from './host-network.ts'
+import { createTestScope } from '../../agent/test-scope.ts'
+import { freePort } from '../../harness/ports.ts'
 
 const published: { key: string; value: Uint8Array | null }[] = []
 let server: Server

@@ -2,11 +2,11 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { Resolver } from 'node:dns/promises'
 import { createServer } from 'node:net'
-import type { Agent } from '../../../src/compose/agent.js'
-import { freeAddress } from '../../harness/ports.js'
-import { until } from '../../harness/until.js'
-import { RealAgents } from '../doctor/advice/real-agents.js'
-import { listen } from './servers.js'
+import type { Agent } from '../../../src/compose/agent.ts'
+import { freeAddress } from '../../harness/ports.ts'
+import { until } from '../../harness/until.ts'
+import { RealAgents } from '../doctor/advice/real-agents.ts'
+import { listen } from './servers.ts'
 
 const agents = new RealAgents()
 const server = createServer((socket) => socket.destroy())

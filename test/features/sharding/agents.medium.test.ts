@@ -10,9 +10,9 @@ import {
   type Agent,
   type AgentSettings,
   type Share,
-} from '../../../src/index.js'
-import { deferred } from '../../../src/agent/system/deferred.js'
-import { until } from '../../harness/until.js'
+} from '../../../src/index.ts'
+import { deferred } from '../../../src/agent/system/deferred.ts'
+import { until } from '../../harness/until.ts'
 
 const SHARD_COUNT = 256
 

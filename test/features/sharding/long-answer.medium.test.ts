@@ -3,9 +3,9 @@ import { expect, test } from '@jest/globals'
 import { EventEmitter, once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { compileFunction } from 'node:vm'
-import type { Agent, Share } from '../../../src/index.js'
-import { setUpAgentFixture } from '../../agent/agent-fixture.js'
-import { until } from '../../harness/until.js'
+import type { Agent, Share } from '../../../src/index.ts'
+import { setUpAgentFixture } from '../../agent/agent-fixture.ts'
+import { until } from '../../harness/until.ts'
 
 // The longest lease, so that a paused process keeps its shards.
 const { start } = setUpAgentFixture({ api: 'off', proposerDelay: 100, lockTtl: 60_000 })

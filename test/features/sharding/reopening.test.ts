@@ -1,7 +1,7 @@
 /** Tests which shard groups an agent rejoins after the ring has refused its decommission. */
 import { expect, test } from '@jest/globals'
-import { until } from '../../harness/until.js'
-import { FakeShardCluster } from './fake-shard-cluster.js'
+import { until } from '../../harness/until.ts'
+import { FakeShardCluster } from './fake-shard-cluster.ts'
 
 const REQUEST = Uint8Array.of(1)
 const MOMENTS = ['before the handover', 'after the handover', 'after the refusal'] as const

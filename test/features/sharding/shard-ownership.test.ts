@@ -11,11 +11,11 @@ import {
   computeShard,
   decodeGroupMemberships,
   encodeGroupMemberships,
-} from '../../../src/features/sharding/agent/shard-assignment.js'
-import { generateInitialTokens, decodeInitialTokens } from '../../../src/cluster/initial-tokens.js'
-import { Ring } from '../../../src/ring/ring.js'
-import { formatToken, tokenOf } from '../../../src/ring/token.js'
-import { anyClaims } from '../../ring/arbitrary.js'
+} from '../../../src/features/sharding/agent/shard-assignment.ts'
+import { generateInitialTokens, decodeInitialTokens } from '../../../src/cluster/initial-tokens.ts'
+import { Ring } from '../../../src/ring/ring.ts'
+import { formatToken, tokenOf } from '../../../src/ring/token.ts'
+import { anyClaims } from '../../ring/arbitrary.ts'
 
 const anyShardCount = fc.integer({ min: 0, max: 9 }).map((power) => 2 ** power)
 const anyParticipantFilter = fc.func(fc.boolean())

@@ -1,5 +1,5 @@
 /** Starts nodes as an already converged cluster. Example: `cluster a b c`. */
-import type { Command } from '../command.js'
+import type { Command } from '../command.ts'
 
 export const cluster: Command = {
   name: 'cluster',

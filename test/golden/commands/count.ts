@@ -1,7 +1,7 @@
 /**
  * Prints a node's counters and local health score. Example: `count a suspicions.phi probes.void`.
  */
-import { requireArgument, type Command } from '../command.js'
+import { requireArgument, type Command } from '../command.ts'
 
 export const count: Command = {
   name: 'count',

@@ -1,5 +1,5 @@
 /** Kills processes and keeps their disks. Example: `crash c`. */
-import type { Command } from '../command.js'
+import type { Command } from '../command.ts'
 
 export const crash: Command = {
   name: 'crash',

@@ -1,6 +1,6 @@
 /** Drops traffic in one direction for some seconds. Example: `cut a -> b for 3`. */
-import { injectFault } from '../../../simulations/engine/fault.js'
-import { parseSecondsAsMillis, splitArguments, type Command } from '../command.js'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import { parseSecondsAsMillis, splitArguments, type Command } from '../command.ts'
 
 export const cut: Command = {
   name: 'cut',

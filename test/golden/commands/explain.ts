@@ -1,5 +1,5 @@
 /** Prints one node's failure detection evidence about another. Example: `explain c by a`. */
-import { requireArgument, splitArguments, type Command } from '../command.js'
+import { requireArgument, splitArguments, type Command } from '../command.ts'
 
 export const explain: Command = {
   name: 'explain',

@@ -1,5 +1,5 @@
 /** Acquires and releases locks. Examples: `lock a backup`, `unlock a`. */
-import { requireArgument, type Command } from '../command.js'
+import { requireArgument, type Command } from '../command.ts'
 
 /** A node of a script has one lock request at a time. */
 const REQUEST_ID = 1

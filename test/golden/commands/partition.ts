@@ -1,6 +1,6 @@
 /** Partitions the network for some seconds. Example: `partition a b / c d for 20`. */
-import { injectFault } from '../../../simulations/engine/fault.js'
-import { parseSecondsAsMillis, splitArguments, type Command } from '../command.js'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import { parseSecondsAsMillis, splitArguments, type Command } from '../command.ts'
 
 export const partition: Command = {
   name: 'partition',

@@ -1,5 +1,5 @@
 /** Pauses a process for some seconds. Example: `pause c 2.5`. */
-import { requireArgument, parseSecondsAsMillis, type Command } from '../command.js'
+import { requireArgument, parseSecondsAsMillis, type Command } from '../command.ts'
 
 export const pause: Command = {
   name: 'pause',

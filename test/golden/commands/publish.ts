@@ -1,5 +1,5 @@
 /** Publishes a metadata entry of the given size in bytes. Example: `publish b motto 700`. */
-import { requireArgument, type Command } from '../command.js'
+import { requireArgument, type Command } from '../command.ts'
 
 export const publish: Command = {
   name: 'publish',

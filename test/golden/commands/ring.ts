@@ -1,10 +1,10 @@
 /** Bootstraps, changes and prints the ring. Examples: `bootstrap a b c`, `request a remove c`. */
-import { assertDefined } from '../../../src/base/assert.js'
-import type { RingChange } from '../../../src/cluster/change-request.js'
-import { getNodeName, type RingRecord } from '../../../src/cluster/record/record.js'
-import { simpleStrategy } from '../../../src/ring/replication.js'
-import { requireArgument, splitArguments, type Command } from '../command.js'
-import type { Scene } from '../scene.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { RingChange } from '../../../src/cluster/change-request.ts'
+import { getNodeName, type RingRecord } from '../../../src/cluster/record/record.ts'
+import { simpleStrategy } from '../../../src/ring/replication.ts'
+import { requireArgument, splitArguments, type Command } from '../command.ts'
+import type { Scene } from '../scene.ts'
 
 /** Long enough to bootstrap a ring, and for its gossip to subside. */
 const BOOTSTRAP_MS = 10_000

@@ -1,5 +1,5 @@
 /** Advances simulated time by some seconds. Example: `run 1.5`. */
-import { parseSecondsAsMillis, type Command } from '../command.js'
+import { parseSecondsAsMillis, type Command } from '../command.ts'
 
 export const run: Command = {
   name: 'run',

@@ -1,6 +1,6 @@
 /** Overrides a gossip setting. Must precede the first node. Example: `set indirectProbeTimeout 8000`. */
-import { gossipSettings, createGossipSettings } from '../../../src/gossip/settings.js'
-import { requireArgument, type Command } from '../command.js'
+import { gossipSettings, createGossipSettings } from '../../../src/gossip/settings.ts'
+import { requireArgument, type Command } from '../command.ts'
 
 export const set: Command = {
   name: 'set',

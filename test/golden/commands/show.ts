@@ -1,5 +1,5 @@
 /** Selects which events and messages are printed. Example: `show events ping ack of a b`. */
-import { splitArguments, type Command } from '../command.js'
+import { splitArguments, type Command } from '../command.ts'
 
 export const show: Command = {
   name: 'show',

@@ -1,5 +1,5 @@
 /** Script commands that shut a node down gracefully. Examples: `leave c`, `drain c`. */
-import type { Command } from '../command.js'
+import type { Command } from '../command.ts'
 
 function createNodeCommand(kind: 'leave' | 'drain' | 'rejoin', description: string): Command {
   return {

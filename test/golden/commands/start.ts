@@ -2,7 +2,7 @@
  * Starts or restarts a node. Examples: `start d seeds a`, `start b2 named b seeds a` (with
  * a duplicate name), `start c` (a restart).
  */
-import { requireArgument, splitArguments, type Command } from '../command.js'
+import { requireArgument, splitArguments, type Command } from '../command.ts'
 
 export const start: Command = {
   name: 'start',

@@ -2,7 +2,7 @@
  * Advances simulated time until an output line contains the given text. Example:
  * `until member.down`.
  */
-import { requireArgument, type Command } from '../command.js'
+import { requireArgument, type Command } from '../command.ts'
 
 const TIMEOUT_MS = 120_000
 

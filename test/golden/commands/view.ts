@@ -1,5 +1,5 @@
 /** Prints the membership view of each given node. Example: `view a b`. */
-import type { Command } from '../command.js'
+import type { Command } from '../command.ts'
 
 export const view: Command = {
   name: 'view',

@@ -1,14 +1,14 @@
 /** Tests what a restarted node reports about the members that it remembers as alive. */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
 import {
   findEvents,
   formCluster,
   getObservedState,
   hasGossipConverged,
   nth,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 function cutPower(world: World, hosts: readonly VirtualHost[]): void {
   for (const host of hosts) {

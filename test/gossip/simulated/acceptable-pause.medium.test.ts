@@ -1,12 +1,12 @@
 /** Tests that no silence shorter than `phiAcceptablePause` marks a running member down. */
 import { describe, expect, test } from '@jest/globals'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import type { InstanceId } from '../../../src/gossip/identity.js'
-import { SELF } from '../../../src/gossip/table/members.js'
-import { formCluster, listMarkedDown, nth, readCounter } from './cluster-helpers.js'
-import { encodeCraftedMessage } from './crafted-messages.js'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { InstanceId } from '../../../src/gossip/identity.ts'
+import { SELF } from '../../../src/gossip/table/members.ts'
+import { formCluster, listMarkedDown, nth, readCounter } from './cluster-helpers.ts'
+import { encodeCraftedMessage } from './crafted-messages.ts'
 
 function getInstanceId({ node }: VirtualHost): InstanceId {
   return assertDefined(node, 'a running node').table.identity(SELF).tag

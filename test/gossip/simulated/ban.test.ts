@@ -1,6 +1,6 @@
 /** Tests bans: a removed or replaced host ID can never rejoin, and is notified if it tries. */
 import { describe, expect, test } from '@jest/globals'
-import { seeds } from '../../harness/soak.js'
+import { seeds } from '../../harness/soak.ts'
 import {
   formCluster,
   listHostNames,
@@ -9,7 +9,7 @@ import {
   listObservedStates,
   findEvents,
   hasGossipConverged,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 /** Crashes one of six nodes, and has another node announce it as removed or left. */
 function crashAndBan(seed: number, as: 'removed' | 'left') {

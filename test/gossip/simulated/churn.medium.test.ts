@@ -3,24 +3,24 @@
  * node can reach, so it also covers collections that are added later.
  */
 import { expect, test } from '@jest/globals'
-import { MemberLifetime } from '../../../src/base/member-lifetime.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { BoundedMap } from '../../../src/base/bounded-map.js'
-import { withDefaults } from '../../../src/base/settings.js'
-import { Node } from '../../../src/node/node.js'
-import { ringSettings } from '../../../src/cluster/ring-settings.js'
-import { sample, seeds } from '../../harness/soak.js'
-import { nth } from './cluster-helpers.js'
-import { LockClients } from '../../cluster/simulated/lock-clients.js'
+import { MemberLifetime } from '../../../src/base/member-lifetime.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { BoundedMap } from '../../../src/base/bounded-map.ts'
+import { withDefaults } from '../../../src/base/settings.ts'
+import { Node } from '../../../src/node/node.ts'
+import { ringSettings } from '../../../src/cluster/ring-settings.ts'
+import { sample, seeds } from '../../harness/soak.ts'
+import { nth } from './cluster-helpers.ts'
+import { LockClients } from '../../cluster/simulated/lock-clients.ts'
 import {
   bootstrapCluster,
   listRingMembers,
   startJoiningHost,
   submitChange,
   waitForRingRecord,
-} from '../../cluster/simulated/ring-helpers.js'
+} from '../../cluster/simulated/ring-helpers.ts'
 
 const MEMBERS_PER_PHASE = sample(20, 3)
 /** Long enough for the tombstones of departed members to be collected. */

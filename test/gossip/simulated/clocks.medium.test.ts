@@ -3,11 +3,11 @@
  * itself, and nodes with correct clocks are unaffected.
  */
 import { describe, expect, test } from '@jest/globals'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { CLOCK_SAMPLE_TTL_MS } from '../../../src/gossip/table/cluster-clock.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
+import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { CLOCK_SAMPLE_TTL_MS } from '../../../src/gossip/table/cluster-clock.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
 import {
   formCluster,
   findMemberView,
@@ -16,7 +16,7 @@ import {
   findEvents,
   getGossipView,
   hasGossipConverged,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 const YEAR_MS = 365 * 86_400_000
 

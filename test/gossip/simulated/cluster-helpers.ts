@@ -2,12 +2,12 @@
  * Helpers for gossip tests in the simulated cluster: form a cluster, and inspect views, events and
  * counters.
  */
-import { assertDefined } from '../../../src/base/assert.js'
-import type { NodeEvent } from '../../../src/node/node.js'
-import type { GossipView, MemberView } from '../../../src/gossip/view.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { SentMessage } from '../../../simulations/engine/network.js'
-import { World, type WorldOptions } from '../../../simulations/engine/world.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { NodeEvent } from '../../../src/node/node.ts'
+import type { GossipView, MemberView } from '../../../src/gossip/view.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { SentMessage } from '../../../simulations/engine/network.ts'
+import { World, type WorldOptions } from '../../../simulations/engine/world.ts'
 
 export type NodeEventKind = NodeEvent['kind']
 export type NodeEventByKind<K extends NodeEventKind> = Extract<NodeEvent, { kind: K }>

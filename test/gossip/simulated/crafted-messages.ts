@@ -1,15 +1,15 @@
 /** Encodes handcrafted gossip messages, including ones that a correct node would never send. */
-import { Writer } from '../../../src/base/bytes.js'
+import { Writer } from '../../../src/base/bytes.ts'
 import {
   closeSection,
   openSection,
   SECTION,
   writeHeaderAndBody,
-} from '../../../src/gossip/wire/codec.js'
-import { computeClusterFingerprint } from '../../../src/gossip/wire/cluster-identity.js'
-import { writeRumor, type Rumor } from '../../../src/gossip/wire/member-update.js'
-import type { InstanceId } from '../../../src/gossip/identity.js'
-import type { MessageBody } from '../../../src/gossip/wire/message.js'
+} from '../../../src/gossip/wire/codec.ts'
+import { computeClusterFingerprint } from '../../../src/gossip/wire/cluster-identity.ts'
+import { writeRumor, type Rumor } from '../../../src/gossip/wire/member-update.ts'
+import type { InstanceId } from '../../../src/gossip/identity.ts'
+import type { MessageBody } from '../../../src/gossip/wire/message.ts'
 
 export interface CraftedMessage {
   readonly sender: InstanceId

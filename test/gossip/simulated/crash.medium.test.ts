@@ -3,9 +3,9 @@
  * simultaneous crashes form one cut.
  */
 import { describe, expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { sample } from '../../harness/soak.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { sample } from '../../harness/soak.ts'
 import {
   listMarkedDown,
   formCluster,
@@ -15,7 +15,7 @@ import {
   listObservedStates,
   findEvents,
   hasGossipConverged,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 interface CrashScenario {
   readonly clusterSize: number

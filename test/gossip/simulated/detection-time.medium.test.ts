@@ -1,10 +1,10 @@
 /** Tests which conditions lengthen the detection of a dead host, and that the threshold scales it. */
 import { expect, test } from '@jest/globals'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import { World } from '../../../simulations/engine/world.js'
-import { getOrCompute } from '../../../src/base/cache.js'
-import { protocolSettings, type ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
-import { findEvents, listHostNames, measureDetectionTime, nth } from './cluster-helpers.js'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { getOrCompute } from '../../../src/base/cache.ts'
+import { protocolSettings, type ProtocolSettings } from '../../../src/gossip/protocol-settings.ts'
+import { findEvents, listHostNames, measureDetectionTime, nth } from './cluster-helpers.ts'
 
 const SEEDS = [1, 2, 3, 4, 5, 6, 7]
 

@@ -3,8 +3,8 @@
  * direct evidence against the member. It must not worsen the prober's local health.
  */
 import { describe, expect, test } from '@jest/globals'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import { sumCounter, formCluster, nth, listObservedStates, findEvents } from './cluster-helpers.js'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import { sumCounter, formCluster, nth, listObservedStates, findEvents } from './cluster-helpers.ts'
 
 describe('hosts that restart with empty disks (seed 1)', () => {
   const { world, hosts } = formCluster(12, { seed: 1 })

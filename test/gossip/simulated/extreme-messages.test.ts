@@ -3,22 +3,22 @@
  * sender.
  */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
+import { assertDefined } from '../../../src/base/assert.ts'
 import {
   WIRE_NUMBER_LIMIT,
   type MemberIntroduction,
-} from '../../../src/gossip/wire/member-update.js'
-import { hostIdFromWords, createIdentity, type Identity } from '../../../src/gossip/identity.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { encodeCraftedMessage, type CraftedMessage } from './crafted-messages.js'
+} from '../../../src/gossip/wire/member-update.ts'
+import { hostIdFromWords, createIdentity, type Identity } from '../../../src/gossip/identity.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { encodeCraftedMessage, type CraftedMessage } from './crafted-messages.ts'
 import {
   listDistinctDigests,
   formCluster,
   nth,
   findEvents,
   hasGossipConverged,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 /** An identity that no node knows. */
 const unknownMember: Identity = createIdentity({

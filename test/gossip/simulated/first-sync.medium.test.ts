@@ -1,11 +1,11 @@
 /** A node that claims to know its cluster has every service, and it makes that claim soon. */
 import { expect, test } from '@jest/globals'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { assertDefined, at } from '../../../src/base/assert.js'
-import { startRingWithHosts } from '../../cluster/simulated/application-hosts.js'
-import { bootstrapCluster } from '../../cluster/simulated/ring-helpers.js'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { assertDefined, at } from '../../../src/base/assert.ts'
+import { startRingWithHosts } from '../../cluster/simulated/application-hosts.ts'
+import { bootstrapCluster } from '../../cluster/simulated/ring-helpers.ts'
 
 const knowsCluster = ({ node }: VirtualHost): boolean => assertDefined(node, 'a node').knowsCluster
 

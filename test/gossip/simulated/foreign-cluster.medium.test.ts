@@ -3,17 +3,17 @@
  * and never merge.
  */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import { Random } from '../../../src/base/random.js'
-import type { RingConsensus } from '../../../src/cluster/changes/ring-consensus.js'
-import { diagnose } from '../../../src/features/doctor/core/doctor.js'
-import { computeInstanceId } from '../../../src/gossip/identity.js'
-import { isLiveMember } from '../../../src/gossip/member-status.js'
-import { toMicros } from '../../../simulations/engine/clock.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { sample, seeds } from '../../harness/soak.js'
-import { encodeCraftedMessage } from './crafted-messages.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { Random } from '../../../src/base/random.ts'
+import type { RingConsensus } from '../../../src/cluster/changes/ring-consensus.ts'
+import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
+import { computeInstanceId } from '../../../src/gossip/identity.ts'
+import { isLiveMember } from '../../../src/gossip/member-status.ts'
+import { toMicros } from '../../../simulations/engine/clock.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { sample, seeds } from '../../harness/soak.ts'
+import { encodeCraftedMessage } from './crafted-messages.ts'
 import {
   getRingEpoch,
   bootstrapCluster,
@@ -21,7 +21,7 @@ import {
   startJoiningHost,
   partitionHosts,
   waitForRingRecord,
-} from '../../cluster/simulated/ring-helpers.js'
+} from '../../cluster/simulated/ring-helpers.ts'
 import {
   readCounter,
   listDistinctDigests,
@@ -31,7 +31,7 @@ import {
   findEvents,
   getGossipView,
   hasGossipConverged,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 describe.each(seeds(1, 2))(
   'a node of another cluster that uses a member as its seed (seed %i)',

@@ -3,15 +3,15 @@
  * view.
  */
 import { describe, expect, test } from '@jest/globals'
-import { scramble } from '../../../src/base/random.js'
-import { World, type WorldOptions } from '../../../simulations/engine/world.js'
-import { Node } from '../../../src/node/node.js'
+import { scramble } from '../../../src/base/random.ts'
+import { World, type WorldOptions } from '../../../simulations/engine/world.ts'
+import { Node } from '../../../src/node/node.ts'
 import {
   listDistinctDigests,
   findEvents,
   getGossipView,
   hasGossipConverged,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 const sizes = [1, 2, 3, 4, 5, 12]
 const seeds = [1, 2, 3]

@@ -1,12 +1,12 @@
 /** Tests the informing updates that a member holds while their budget is exhausted. */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { encodeLoad } from '../../../src/cluster/changes/wire/load-metadata.js'
-import { findMetadataEntry } from '../../../src/gossip/wire/metadata-set.js'
-import { createFinding } from '../../../src/reports/finding.js'
-import { encodeFindings } from '../../../src/reports/findings-metadata.js'
-import { nth } from './cluster-helpers.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { encodeLoad } from '../../../src/cluster/changes/wire/load-metadata.ts'
+import { findMetadataEntry } from '../../../src/gossip/wire/metadata-set.ts'
+import { createFinding } from '../../../src/reports/finding.ts'
+import { encodeFindings } from '../../../src/reports/findings-metadata.ts'
+import { nth } from './cluster-helpers.ts'
 
 test('a held report does not overwrite a critical finding that was published after it (seed 1)', () => {
   const world = new World({ seed: 1 })

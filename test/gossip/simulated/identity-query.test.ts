@@ -1,12 +1,12 @@
 /** Tests the query with which a starting agent asks its peers whether its node already runs. */
 import { describe, expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { encodeIdentityQuery } from '../../../src/agent/net/identity-check.js'
-import { createIdentity } from '../../../src/gossip/identity.js'
-import { decodeGossipMessage } from '../../../src/gossip/wire/codec.js'
-import { formCluster, getObservedState, nth } from './cluster-helpers.js'
-import { encodeCraftedMessage } from './crafted-messages.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { encodeIdentityQuery } from '../../../src/agent/net/identity-check.ts'
+import { createIdentity } from '../../../src/gossip/identity.ts'
+import { decodeGossipMessage } from '../../../src/gossip/wire/codec.ts'
+import { formCluster, getObservedState, nth } from './cluster-helpers.ts'
+import { encodeCraftedMessage } from './crafted-messages.ts'
 
 const QUERY_SOURCE = '10.99.0.1:7946'
 

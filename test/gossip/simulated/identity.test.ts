@@ -1,6 +1,6 @@
 /** Tests conflicts between nodes that use the same name, address or host ID. */
 import { describe, expect, test } from '@jest/globals'
-import { seeds } from '../../harness/soak.js'
+import { seeds } from '../../harness/soak.ts'
 import {
   formCluster,
   findMemberView,
@@ -9,9 +9,9 @@ import {
   findEvents,
   getGossipView,
   hasGossipConverged,
-} from './cluster-helpers.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
+} from './cluster-helpers.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
 
 test('two nodes with the same name both stay members, and every node reports the conflict once (seed 1)', () => {
   const { world, hosts } = formCluster(4, { seed: 1 })

@@ -1,7 +1,7 @@
 /** Tests the bandwidth per node of an idle cluster, headers included. */
 import { expect, test } from '@jest/globals'
-import { World } from '../../../simulations/engine/world.js'
-import { getGossipView } from './cluster-helpers.js'
+import { World } from '../../../simulations/engine/world.ts'
+import { getGossipView } from './cluster-helpers.ts'
 
 /** The budget is what Serf's agents send at each cluster size, in bytes per second per node. */
 const budgets = [

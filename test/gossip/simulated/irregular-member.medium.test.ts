@@ -1,10 +1,10 @@
 /** Tests that phi tolerates a member for longer while it is irregular, and only that member. */
 import { expect, test } from '@jest/globals'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { createGossipTable } from '../../../src/agent/api/gossip-table.js'
-import { assertDefined } from '../../../src/base/assert.js'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { createGossipTable } from '../../../src/agent/api/gossip-table.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
 import {
   findEvents,
   findMemberView,
@@ -13,7 +13,7 @@ import {
   listHostNames,
   listMarkedDown,
   nth,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 const PAUSE_MS = 4500
 /** Longer than `phiWindow` heartbeat periods. */

@@ -3,7 +3,7 @@
  * which peers must not treat as a sign of life.
  */
 import { expect, test } from '@jest/globals'
-import { World } from '../../../simulations/engine/world.js'
+import { World } from '../../../simulations/engine/world.ts'
 
 test.each([1, 2, 3, 4, 5])(
   'a member that leaves right after joining is left, not down (seed %i)',

@@ -3,10 +3,10 @@
  * These tests make a node leave or drain at each of many moments after such a first contact.
  */
 import { describe, expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { seeds } from '../../harness/soak.js'
-import { findEvents, formCluster, listObservedStates, nth } from './cluster-helpers.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { seeds } from '../../harness/soak.ts'
+import { findEvents, formCluster, listObservedStates, nth } from './cluster-helpers.ts'
 
 const LINK = { delay: { kind: 'uniform', from: 4, to: 6 } } as const
 const CLUSTER_SIZE = 3

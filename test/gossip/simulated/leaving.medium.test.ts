@@ -3,9 +3,9 @@
  * and do not resurrect the node.
  */
 import { describe, expect, test } from '@jest/globals'
-import { computeInstanceId } from '../../../src/gossip/identity.js'
-import { seeds } from '../../harness/soak.js'
-import { encodeCraftedMessage } from './crafted-messages.js'
+import { computeInstanceId } from '../../../src/gossip/identity.ts'
+import { seeds } from '../../harness/soak.ts'
+import { encodeCraftedMessage } from './crafted-messages.ts'
 import {
   formCluster,
   findMemberView,
@@ -16,7 +16,7 @@ import {
   findEvents,
   getGossipView,
   hasGossipConverged,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 describe.each([
   { count: 2, seed: 1 },

@@ -2,10 +2,10 @@
  * Tests gossip on unreliable links: loss, duplication, reordering, one-way failures and flapping.
  */
 import { describe, expect, test } from '@jest/globals'
-import { VOTES_METADATA_KEY } from '../../../src/base/metadata-keys.js'
-import { Random } from '../../../src/base/random.js'
-import { createGossipSettings } from '../../../src/gossip/settings.js'
-import type { World } from '../../../simulations/engine/world.js'
+import { VOTES_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
+import { Random } from '../../../src/base/random.ts'
+import { createGossipSettings } from '../../../src/gossip/settings.ts'
+import type { World } from '../../../simulations/engine/world.ts'
 import {
   listMarkedDown,
   sumCounter,
@@ -13,7 +13,7 @@ import {
   nth,
   findEvents,
   hasGossipConverged,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 /**
  * The messages per second that a node may send: those that its probes cost on average, and a gossip

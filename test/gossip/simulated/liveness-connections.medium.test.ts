@@ -3,11 +3,11 @@
  * connection failures cause no false positives.
  */
 import { describe, expect, test } from '@jest/globals'
-import { injectFault, type Fault } from '../../../simulations/engine/fault.js'
-import { World } from '../../../simulations/engine/world.js'
-import { decodeGossipMessage } from '../../../src/gossip/wire/codec.js'
-import { MAX_RECEIVED_FRAME_BYTES } from '../../../src/gossip/dissemination/message-sender.js'
-import { sample } from '../../harness/soak.js'
+import { injectFault, type Fault } from '../../../simulations/engine/fault.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { decodeGossipMessage } from '../../../src/gossip/wire/codec.ts'
+import { MAX_RECEIVED_FRAME_BYTES } from '../../../src/gossip/dissemination/message-sender.ts'
+import { sample } from '../../harness/soak.ts'
 import {
   listMarkedDown,
   sumCounter,
@@ -17,7 +17,7 @@ import {
   nth,
   findEvents,
   hasGossipConverged,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 const SEED_COUNT = sample(4, 1)
 

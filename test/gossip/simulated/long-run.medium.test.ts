@@ -3,14 +3,14 @@
  * not harm live members.
  */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
+import { assertDefined } from '../../../src/base/assert.ts'
 import {
   GOSSIP_STORAGE_KEYS,
   encodeStoredMember,
-} from '../../../src/gossip/table/persisted-state.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { createTestIdentity } from '../fixture.js'
+} from '../../../src/gossip/table/persisted-state.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { createTestIdentity } from '../fixture.ts'
 import {
   formCluster,
   nth,
@@ -19,7 +19,7 @@ import {
   getGossipView,
   hasGossipConverged,
   type FormedCluster,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 const MINUTE = 60_000
 const HOUR = 60 * MINUTE

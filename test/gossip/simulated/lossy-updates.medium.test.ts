@@ -1,9 +1,9 @@
 /** Tests that metadata is sent beyond its limit under packet loss, and only then. */
 import { expect, test } from '@jest/globals'
-import type { BaselineSwitches } from '../../../src/gossip/baseline.js'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import { World } from '../../../simulations/engine/world.js'
-import { findEvents } from './cluster-helpers.js'
+import type { BaselineSwitches } from '../../../src/gossip/baseline.ts'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { findEvents } from './cluster-helpers.ts'
 
 const SIZE = 32
 

@@ -1,11 +1,11 @@
 /** Tests that malformed messages and replayed old messages do not affect a cluster. */
 import { describe, expect, test } from '@jest/globals'
-import { Random } from '../../../src/base/random.js'
-import { decodeGossipMessage } from '../../../src/gossip/wire/codec.js'
-import type { SentMessage } from '../../../simulations/engine/network.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { seeds } from '../../harness/soak.js'
+import { Random } from '../../../src/base/random.ts'
+import { decodeGossipMessage } from '../../../src/gossip/wire/codec.ts'
+import type { SentMessage } from '../../../simulations/engine/network.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { seeds } from '../../harness/soak.ts'
 import {
   listMarkedDown,
   listDistinctDigests,
@@ -15,7 +15,7 @@ import {
   findEvents,
   getGossipView,
   hasGossipConverged,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 function corruptMessage(random: Random, samples: readonly Uint8Array[]): Uint8Array {
   const sample = random.pick(samples)

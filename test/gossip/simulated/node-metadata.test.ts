@@ -3,17 +3,17 @@
  * updates apply in order, and quotas are enforced.
  */
 import { describe, expect, test } from '@jest/globals'
-import { createGossipSettings } from '../../../src/gossip/settings.js'
-import { decodeGossipMessage } from '../../../src/gossip/wire/codec.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World, type WorldOptions } from '../../../simulations/engine/world.js'
-import { Node } from '../../../src/node/node.js'
-import { seeds } from '../../harness/soak.js'
+import { createGossipSettings } from '../../../src/gossip/settings.ts'
+import { decodeGossipMessage } from '../../../src/gossip/wire/codec.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World, type WorldOptions } from '../../../simulations/engine/world.ts'
+import { Node } from '../../../src/node/node.ts'
+import { seeds } from '../../harness/soak.ts'
 import {
   bootstrapCluster,
   startJoiningHost,
   waitForRingRecord,
-} from '../../cluster/simulated/ring-helpers.js'
+} from '../../cluster/simulated/ring-helpers.ts'
 import {
   sumCounter,
   formCluster,
@@ -21,7 +21,7 @@ import {
   nth,
   findEvents,
   hasGossipConverged,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 function readMetadata(
   world: World,

@@ -3,10 +3,10 @@
  * datagrams with each member that has failed or returned. Nothing else may grow with the cluster.
  */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { TrafficMeter } from '../../harness/traffic.js'
-import { areViewsRight, createZonedCluster, OUTAGE_EVENTS, type OutageEvent } from './outages.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { TrafficMeter } from '../../harness/traffic.ts'
+import { areViewsRight, createZonedCluster, OUTAGE_EVENTS, type OutageEvent } from './outages.ts'
 
 /** The mean per node: a constant, and an amount for each member of the cluster. */
 type Bound = readonly [constant: number, perMember: number]

@@ -2,12 +2,12 @@
 import {
   encodeStoredMember,
   GOSSIP_STORAGE_KEYS,
-} from '../../../src/gossip/table/persisted-state.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import type { Millis } from '../../../src/base/machine.js'
-import { SELF } from '../../../src/gossip/table/members.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
+} from '../../../src/gossip/table/persisted-state.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { Millis } from '../../../src/base/machine.ts'
+import { SELF } from '../../../src/gossip/table/members.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
 
 const ZONES = 3
 /** Too large for a rumor, like the findings that overloaded agents publish. */

@@ -1,8 +1,8 @@
 /** Tests that a cluster stabilizes by itself when its agents overload a shared CPU. */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { LinkOverride } from '../../../simulations/engine/links.js'
-import { World } from '../../../simulations/engine/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { LinkOverride } from '../../../simulations/engine/links.ts'
+import { World } from '../../../simulations/engine/world.ts'
 import {
   findEvents,
   findMemberView,
@@ -13,8 +13,8 @@ import {
   listMarkedDown,
   measureDetectionTime,
   nth,
-} from './cluster-helpers.js'
-import { isKind } from './setting-effects.js'
+} from './cluster-helpers.ts'
+import { isKind } from './setting-effects.ts'
 
 /**
  * Starts hosts almost simultaneously on one core, on which each processing step takes `stepMs` ms.

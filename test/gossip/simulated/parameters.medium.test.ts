@@ -1,15 +1,15 @@
 /** Pins the protocol parameters that depend on cluster size, for clusters of 2 to 12 nodes. */
 import { describe, expect, test } from '@jest/globals'
-import { Writer } from '../../../src/base/bytes.js'
-import { decodeGossipMessage } from '../../../src/gossip/wire/codec.js'
-import { countHashRings } from '../../../src/gossip/probes/monitored-peers.js'
-import { RUMOR_CONTENT, RumorQueue } from '../../../src/gossip/dissemination/rumors.js'
-import { createGossipSettings } from '../../../src/gossip/settings.js'
+import { Writer } from '../../../src/base/bytes.ts'
+import { decodeGossipMessage } from '../../../src/gossip/wire/codec.ts'
+import { countHashRings } from '../../../src/gossip/probes/monitored-peers.ts'
+import { RUMOR_CONTENT, RumorQueue } from '../../../src/gossip/dissemination/rumors.ts'
+import { createGossipSettings } from '../../../src/gossip/settings.ts'
 import {
   expectedConfirmations,
   suspicionTimeout,
-} from '../../../src/gossip/detector/silence-estimate.js'
-import { formCluster, getGossipView } from './cluster-helpers.js'
+} from '../../../src/gossip/detector/silence-estimate.ts'
+import { formCluster, getGossipView } from './cluster-helpers.ts'
 
 const settings = createGossipSettings('lan')
 

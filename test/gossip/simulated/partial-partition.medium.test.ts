@@ -1,18 +1,18 @@
 /** Tests partial partitions, in which two members reach each other only through a third. */
 import { describe, expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { FAULT_FREE_LINK } from '../../../simulations/engine/links.js'
-import type { World } from '../../../simulations/engine/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { FAULT_FREE_LINK } from '../../../simulations/engine/links.ts'
+import type { World } from '../../../simulations/engine/world.ts'
 import {
   BROKEN_LINKS_METADATA_KEY,
   STORE_KIND_METADATA_KEY,
-} from '../../../src/base/metadata-keys.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { Random } from '../../../src/base/random.js'
-import { encodeUtf8 } from '../../../src/base/utf8.js'
-import { findStopObjections } from '../../../src/reports/stop-safety.js'
-import { ClusterView } from '../../../src/features/kv/core/cluster-view.js'
-import { seeds } from '../../harness/soak.js'
+} from '../../../src/base/metadata-keys.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { Random } from '../../../src/base/random.ts'
+import { encodeUtf8 } from '../../../src/base/utf8.ts'
+import { findStopObjections } from '../../../src/reports/stop-safety.ts'
+import { ClusterView } from '../../../src/features/kv/core/cluster-view.ts'
+import { seeds } from '../../harness/soak.ts'
 import {
   findEvents,
   formCluster,
@@ -20,8 +20,8 @@ import {
   getObservedState,
   listMarkedDown,
   nth,
-} from './cluster-helpers.js'
-import { LockClients } from '../../cluster/simulated/lock-clients.js'
+} from './cluster-helpers.ts'
+import { LockClients } from '../../cluster/simulated/lock-clients.ts'
 import {
   bootstrapCluster,
   createShopKeyspace,
@@ -30,8 +30,8 @@ import {
   startJoiningHost,
   submitChange,
   waitForRingRecord,
-} from '../../cluster/simulated/ring-helpers.js'
-import { diagnoseAt } from '../../cluster/simulated/doctor-helpers.js'
+} from '../../cluster/simulated/ring-helpers.ts'
+import { diagnoseAt } from '../../cluster/simulated/doctor-helpers.ts'
 
 function cutLink(world: World, one: VirtualHost, other: VirtualHost): void {
   world.network.passes = (from, to) =>

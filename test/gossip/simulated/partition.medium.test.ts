@@ -3,9 +3,9 @@
  * resurrecting members.
  */
 import { describe, expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { seeds } from '../../harness/soak.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { seeds } from '../../harness/soak.ts'
 import {
   listMarkedDown,
   formCluster,
@@ -14,7 +14,7 @@ import {
   findEvents,
   getGossipView,
   hasGossipConverged,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 /** Partitions the given hosts from all others. */
 function split(world: World, side: readonly VirtualHost[]): void {

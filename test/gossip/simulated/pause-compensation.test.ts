@@ -3,11 +3,11 @@
  * members by its length. Most tests run one seed twice, with and without a pause.
  */
 import { expect, test } from '@jest/globals'
-import { toMicros } from '../../../simulations/engine/clock.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
+import { toMicros } from '../../../simulations/engine/clock.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.ts'
 import {
   findEvents,
   findMemberView,
@@ -16,9 +16,9 @@ import {
   nth,
   runUntilSent,
   type NodeEventKind,
-} from './cluster-helpers.js'
-import { encodeCraftedMessage } from './crafted-messages.js'
-import { isKind } from './setting-effects.js'
+} from './cluster-helpers.ts'
+import { encodeCraftedMessage } from './crafted-messages.ts'
+import { isKind } from './setting-effects.ts'
 
 interface Cluster {
   readonly world: World

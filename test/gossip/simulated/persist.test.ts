@@ -3,8 +3,8 @@
  * failures.
  */
 import { describe, expect, test } from '@jest/globals'
-import { GOSSIP_STORAGE_KEYS } from '../../../src/gossip/table/persisted-state.js'
-import { World } from '../../../simulations/engine/world.js'
+import { GOSSIP_STORAGE_KEYS } from '../../../src/gossip/table/persisted-state.ts'
+import { World } from '../../../simulations/engine/world.ts'
 import {
   formCluster,
   findMemberView,
@@ -12,7 +12,7 @@ import {
   findEvents,
   getGossipView,
   hasGossipConverged,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 test('nothing is sent before the generation is stored (seeds 1 to 5)', () => {
   for (const seed of [1, 2, 3, 4, 5]) {

@@ -1,14 +1,14 @@
 /** Tests the settings that disable individual protocol features for comparison with plain SWIM. */
 import { describe, expect, test } from '@jest/globals'
-import { decodeGossipMessage } from '../../../src/gossip/wire/codec.js'
-import { MAX_RECEIVED_FRAME_BYTES } from '../../../src/gossip/dissemination/message-sender.js'
-import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
-import { lifeguardParts, plainSwim } from '../../../simulations/protocols/variants.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import { World } from '../../../simulations/engine/world.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { sample } from '../../harness/soak.js'
+import { decodeGossipMessage } from '../../../src/gossip/wire/codec.ts'
+import { MAX_RECEIVED_FRAME_BYTES } from '../../../src/gossip/dissemination/message-sender.ts'
+import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.ts'
+import { lifeguardParts, plainSwim } from '../../../simulations/protocols/variants.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { sample } from '../../harness/soak.ts'
 import {
   listMarkedDown,
   formCluster,
@@ -17,7 +17,7 @@ import {
   findEvents,
   hasGossipConverged,
   type FormedCluster,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 type Variant = Partial<ProtocolSettings>
 

@@ -1,8 +1,8 @@
 /** Tests restarts: the same host with a new generation, or a new host ID at an old address. */
 import { describe, expect, test } from '@jest/globals'
-import { computeInstanceId } from '../../../src/gossip/identity.js'
-import { seeds } from '../../harness/soak.js'
-import { encodeCraftedMessage } from './crafted-messages.js'
+import { computeInstanceId } from '../../../src/gossip/identity.ts'
+import { seeds } from '../../harness/soak.ts'
+import { encodeCraftedMessage } from './crafted-messages.ts'
 import {
   listMarkedDown,
   formCluster,
@@ -14,7 +14,7 @@ import {
   findEvents,
   getGossipView,
   hasGossipConverged,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 describe.each([
   { count: 3, downtimeMs: 0, seed: 1 },

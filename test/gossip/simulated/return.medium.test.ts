@@ -1,7 +1,7 @@
 /** Tests how restarted nodes find their way back to the other members. */
 import { expect, test } from '@jest/globals'
-import { areViewsRight, createZonedCluster } from './outages.js'
-import { getGossipView, listMarkedDown, nth } from './cluster-helpers.js'
+import { areViewsRight, createZonedCluster } from './outages.ts'
+import { getGossipView, listMarkedDown, nth } from './cluster-helpers.ts'
 
 test('a node that restarts without a network, and has given up on the others, rejoins within 5 s (seed 1)', () => {
   const world = createZonedCluster(12, 1)

@@ -3,16 +3,16 @@
  * each other.
  */
 import { describe, expect, test } from '@jest/globals'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import { World } from '../../../simulations/engine/world.js'
-import { seeds } from '../../harness/soak.js'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { seeds } from '../../harness/soak.ts'
 import {
   formCluster,
   nth,
   findEvents,
   getGossipView,
   hasGossipConverged,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 describe.each(seeds(1, 2))('an unresponsive seed (seed %i)', (seed) => {
   const world = new World({ seed })

@@ -3,8 +3,8 @@
  * different outcome, in the documented direction, when only that setting changes.
  */
 import { expect, test } from '@jest/globals'
-import type { Fault } from '../../../simulations/engine/fault.js'
-import { protocolSettings, type ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
+import type { Fault } from '../../../simulations/engine/fault.ts'
+import { protocolSettings, type ProtocolSettings } from '../../../src/gossip/protocol-settings.ts'
 import {
   countEvents,
   countMembers,
@@ -22,7 +22,7 @@ import {
   timeUntil,
   type Experiment,
   type Settings,
-} from './setting-effects.js'
+} from './setting-effects.ts'
 
 /** The value that raises or lowers the outcome of an experiment, compared with the default. */
 type Effect<Value> = ({ readonly raises: Experiment } | { readonly lowers: Experiment }) & {

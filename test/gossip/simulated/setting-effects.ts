@@ -2,20 +2,20 @@
  * Small simulated experiments, each of which returns one outcome that an operator could observe.
  * `setting-effects.slow.test.ts` uses them to show that every gossip setting has an effect.
  */
-import { injectFault, type Fault } from '../../../simulations/engine/fault.js'
-import type { SentMessage } from '../../../simulations/engine/network.js'
-import { World } from '../../../simulations/engine/world.js'
-import { getOrCompute } from '../../../src/base/cache.js'
-import { MAX_RECEIVED_FRAME_BYTES } from '../../../src/gossip/dissemination/message-sender.js'
-import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.js'
-import { decodeGossipMessage } from '../../../src/gossip/wire/codec.js'
+import { injectFault, type Fault } from '../../../simulations/engine/fault.ts'
+import type { SentMessage } from '../../../simulations/engine/network.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { getOrCompute } from '../../../src/base/cache.ts'
+import { MAX_RECEIVED_FRAME_BYTES } from '../../../src/gossip/dissemination/message-sender.ts'
+import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.ts'
+import { decodeGossipMessage } from '../../../src/gossip/wire/codec.ts'
 import {
   findEvents,
   getGossipView,
   hasGossipConverged,
   nth,
   type NodeEventKind,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 export type Settings = Partial<ProtocolSettings>
 export type Experiment = (settings: Settings, seed: number) => number

@@ -3,13 +3,13 @@
  * The observer is cut off and receives only crafted messages, so these times are exact for any seed.
  */
 import { describe, expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import type { InstanceId } from '../../../src/gossip/identity.js'
-import { decodeGossipMessage } from '../../../src/gossip/wire/codec.js'
-import { findEvents, getGossipView, nth, runUntilSent } from './cluster-helpers.js'
-import { encodeCraftedMessage, type CraftedMessage } from './crafted-messages.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { InstanceId } from '../../../src/gossip/identity.ts'
+import { decodeGossipMessage } from '../../../src/gossip/wire/codec.ts'
+import { findEvents, getGossipView, nth, runUntilSent } from './cluster-helpers.ts'
+import { encodeCraftedMessage, type CraftedMessage } from './crafted-messages.ts'
 
 const MEMBERS = 16
 /** The default `suspicionFactor` gives a confirmed suspicion 1.4 s times log10 N. */

@@ -1,14 +1,14 @@
 /** Tests that a large cluster notices a few overloaded members, and returns to normal afterwards. */
 import { expect, test } from '@jest/globals'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
 import {
   formCluster,
   getGossipView,
   listHostNames,
   measureDetectionTime,
   nth,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 const SIZE = 60
 const SLOW_COUNT = 6

@@ -1,7 +1,7 @@
 /** Tests probes whose relays are too distant for their nacks to arrive before the probe's deadline. */
 import { expect, test } from '@jest/globals'
-import type { Millis } from '../../../src/base/machine.js'
-import { injectFault } from '../../../simulations/engine/fault.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import { injectFault } from '../../../simulations/engine/fault.ts'
 import {
   findEvents,
   formCluster,
@@ -9,7 +9,7 @@ import {
   listMarkedDown,
   measureDetectionTime,
   sumCounter,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 const SEEDS = [1, 2, 3, 4, 5, 6]
 

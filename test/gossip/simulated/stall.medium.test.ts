@@ -1,6 +1,6 @@
 /** Tests process pauses: a node that misses its own deadlines must not suspect its peers for it. */
 import { describe, expect, test } from '@jest/globals'
-import { seeds } from '../../harness/soak.js'
+import { seeds } from '../../harness/soak.ts'
 import {
   listMarkedDown,
   formCluster,
@@ -9,7 +9,7 @@ import {
   findEvents,
   getGossipView,
   hasGossipConverged,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 test('no healthy node is suspected if 8 of 32 nodes repeatedly pause for 8 s (seed 1)', () => {
   const { world, hosts } = formCluster(32, { seed: 1 })

@@ -1,7 +1,7 @@
 /** Whether a node without a ring or seeds expects a peer after a restart, and so denies nothing. */
 import { expect, test } from '@jest/globals'
-import { World } from '../../../simulations/engine/world.js'
-import { Node } from '../../../src/node/node.js'
+import { World } from '../../../simulations/engine/world.ts'
+import { Node } from '../../../src/node/node.ts'
 
 test.each([
   { peer: 'member', hasLeft: false, knows: false },

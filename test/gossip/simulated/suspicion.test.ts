@@ -2,12 +2,12 @@
  * Tests suspicion in a simulated cluster: refutation, and how confirmations shorten the timeout.
  */
 import { describe, expect, test } from '@jest/globals'
-import { computeInstanceId, type InstanceId } from '../../../src/gossip/identity.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { seeds } from '../../harness/soak.js'
-import { encodeCraftedMessage } from './crafted-messages.js'
-import { isKind } from './setting-effects.js'
+import { computeInstanceId, type InstanceId } from '../../../src/gossip/identity.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { seeds } from '../../harness/soak.ts'
+import { encodeCraftedMessage } from './crafted-messages.ts'
+import { isKind } from './setting-effects.ts'
 import {
   listDistinctDigests,
   formCluster,
@@ -18,7 +18,7 @@ import {
   getGossipView,
   hasGossipConverged,
   runUntilSent,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 // Nobody may notice a pause that begins at another time. This probe fails after 0.45 s, and a suspicion
 // among twelve members lasts at least 1.5 s, so the pause ends between the two.

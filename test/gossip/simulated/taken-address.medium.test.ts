@@ -1,10 +1,10 @@
 /** Tests crash detection when another process binds the address before the crash is proved. */
 import { describe, expect, test } from '@jest/globals'
-import type { Millis } from '../../../src/base/machine.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World, WorldOptions } from '../../../simulations/engine/world.js'
-import { seeds } from '../../harness/soak.js'
-import { findEvents, formCluster, hasGossipConverged, nth, sumCounter } from './cluster-helpers.js'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World, WorldOptions } from '../../../simulations/engine/world.ts'
+import { seeds } from '../../harness/soak.ts'
+import { findEvents, formCluster, hasGossipConverged, nth, sumCounter } from './cluster-helpers.ts'
 
 const CRASH_TIMEOUT_MS: Millis = 400
 const START_DELAYS_MS = [0, 50, 200, 350]

@@ -3,14 +3,14 @@
  * and every member has it, and dropping it never resurrects the member.
  */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
+import { assertDefined } from '../../../src/base/assert.ts'
 import {
   GOSSIP_STORAGE_KEYS,
   encodeStoredNumber,
-} from '../../../src/gossip/table/persisted-state.js'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { seeds } from '../../harness/soak.js'
+} from '../../../src/gossip/table/persisted-state.ts'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { seeds } from '../../harness/soak.ts'
 import {
   sumCounter,
   listDistinctDigests,
@@ -20,7 +20,7 @@ import {
   findEvents,
   getGossipView,
   hasGossipConverged,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 const MIN_AGE_MS = 20_000
 const settings = { minTombstoneAge: MIN_AGE_MS }

@@ -5,11 +5,11 @@ import {
   computeInstanceId,
   type Identity,
   type InstanceId,
-} from '../../../src/gossip/identity.js'
-import type { MemberState } from '../../../src/gossip/precedence.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import type { World } from '../../../simulations/engine/world.js'
-import { encodeCraftedMessage } from './crafted-messages.js'
+} from '../../../src/gossip/identity.ts'
+import type { MemberState } from '../../../src/gossip/precedence.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import type { World } from '../../../simulations/engine/world.ts'
+import { encodeCraftedMessage } from './crafted-messages.ts'
 import {
   listDistinctDigests,
   formCluster,
@@ -18,7 +18,7 @@ import {
   findEvents,
   getGossipView,
   hasGossipConverged,
-} from './cluster-helpers.js'
+} from './cluster-helpers.ts'
 
 function getInstanceId(world: World, observer: VirtualHost, subject: VirtualHost): InstanceId {
   return computeInstanceId(

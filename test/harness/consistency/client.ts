@@ -5,8 +5,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
-import type { Random } from '../../../src/base/random.js'
-import { DELETED, type Ledger } from './ledger.js'
+import type { Random } from '../../../src/base/random.ts'
+import { DELETED, type Ledger } from './ledger.ts'
 
 const readResponse = v.object({ value: v.nullable(v.string()) })
 const writeResponse = v.object({ seen: v.string() })

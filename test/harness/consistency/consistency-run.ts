@@ -6,20 +6,20 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { Random } from '../../../src/base/random.js'
-import { callAgent } from '../../../src/cli/client/api.js'
-import { listLocalAgents } from '../../../src/cli/client/local-agents.js'
-import { freeBasePort, type LiveCluster } from '../live-cluster.js'
-import { WorkloadClient } from './client.js'
-import { TopologyDriver, until, type StepName } from './topology-steps.js'
+import { Random } from '../../../src/base/random.ts'
+import { callAgent } from '../../../src/cli/client/api.ts'
+import { listLocalAgents } from '../../../src/cli/client/local-agents.ts'
+import { freeBasePort, type LiveCluster } from '../live-cluster.ts'
+import { WorkloadClient } from './client.ts'
+import { TopologyDriver, until, type StepName } from './topology-steps.ts'
 import {
   readStoreContents,
   checkStores,
   createReplicaLookup,
   type StoreContents,
   type StoreCheckResult,
-} from './store-check.js'
-import { DELETED, Ledger } from './ledger.js'
+} from './store-check.ts'
+import { DELETED, Ledger } from './ledger.ts'
 
 /** Every nth row is imported at ALL instead of QUORUM. */
 const ALL_IMPORT_STRIDE = 10

@@ -3,7 +3,7 @@
  * versions. The minimum is the highest version acknowledged or read at quorum, and the maximum is
  * the highest attempted. A deletion counts as the final version.
  */
-import { assertDefined } from '../../../src/base/assert.js'
+import { assertDefined } from '../../../src/base/assert.ts'
 
 export const ABSENT = 0
 export const DELETED = 0xffff_ffff

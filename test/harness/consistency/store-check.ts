@@ -2,18 +2,18 @@
  * Compares the stores of stopped agents with the ring and with what was acknowledged to clients.
  * Every version must be on enough replicas, and no row may be on a non-replica.
  */
-import { assertDefined } from '../../../src/base/assert.js'
-import { loadEngine } from '../../../src/features/kv/agent/load-engine.js'
-import { openStorage } from '../../../src/features/kv/agent/open-storage.js'
-import { getRowsDirectory } from '../../../src/agent/disk/rows-directory.js'
-import type { RingResponse } from '../../../src/client/response-schemas.js'
-import { ALL_ROWS, decodeRowEntry } from '../../../src/features/kv/core/row.js'
-import type { Entry } from '../../../src/base/storage.js'
-import { Placement } from '../../../src/ring/placement.js'
-import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { Ring } from '../../../src/ring/ring.js'
-import { parseToken } from '../../../src/ring/token.js'
-import { ABSENT, DELETED, formatVersion, type Ledger } from './ledger.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { loadEngine } from '../../../src/features/kv/agent/load-engine.ts'
+import { openStorage } from '../../../src/features/kv/agent/open-storage.ts'
+import { getRowsDirectory } from '../../../src/agent/disk/rows-directory.ts'
+import type { RingResponse } from '../../../src/client/response-schemas.ts'
+import { ALL_ROWS, decodeRowEntry } from '../../../src/features/kv/core/row.ts'
+import type { Entry } from '../../../src/base/storage.ts'
+import { Placement } from '../../../src/ring/placement.ts'
+import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
+import { Ring } from '../../../src/ring/ring.ts'
+import { parseToken } from '../../../src/ring/token.ts'
+import { ABSENT, DELETED, formatVersion, type Ledger } from './ledger.ts'
 
 /** The version of each row in one store, or `ABSENT` if the store lacks the row. */
 export interface StoreContents {

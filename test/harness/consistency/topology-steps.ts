@@ -3,10 +3,10 @@
  * and crash as source or target of streaming. Each step ends when all live agents report a settled
  * ring.
  */
-import { parseApiUrl, callAgent } from '../../../src/cli/client/api.js'
-import { listLocalAgents } from '../../../src/cli/client/local-agents.js'
-import type { CommandResult, LiveCluster } from '../live-cluster.js'
-import { until as awaited } from '../until.js'
+import { parseApiUrl, callAgent } from '../../../src/cli/client/api.ts'
+import { listLocalAgents } from '../../../src/cli/client/local-agents.ts'
+import type { CommandResult, LiveCluster } from '../live-cluster.ts'
+import { until as awaited } from '../until.ts'
 
 export const stepNames = [
   'join',

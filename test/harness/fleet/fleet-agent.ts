@@ -1,13 +1,13 @@
 /** A simulated agent as users run it: with the built-in store, and without faults. */
-import type { HostStart } from '../../../simulations/engine/world.js'
+import type { HostStart } from '../../../simulations/engine/world.ts'
 import {
   DataAgent,
   type DataAgentOptions,
-} from '../../../simulations/swarm/ring/simulated-parts/data-agent.js'
-import { RowStore } from '../../../simulations/swarm/ring/simulated-parts/row-store.js'
-import type { VirtualPromises } from '../../../simulations/swarm/ring/simulated-parts/virtual-promises.js'
-import type { Change, Entry, Span } from '../../../src/base/storage.js'
-import { WATERMARK_KEYS_SPAN } from '../../../src/features/kv/core/store/repair-watermarks.js'
+} from '../../../simulations/swarm/ring/simulated-parts/data-agent.ts'
+import { RowStore } from '../../../simulations/swarm/ring/simulated-parts/row-store.ts'
+import type { VirtualPromises } from '../../../simulations/swarm/ring/simulated-parts/virtual-promises.ts'
+import type { Change, Entry, Span } from '../../../src/base/storage.ts'
+import { WATERMARK_KEYS_SPAN } from '../../../src/features/kv/core/store/repair-watermarks.ts'
 
 /** A disk that counts how often its rows are scanned and written. */
 export class FleetDisk extends RowStore {

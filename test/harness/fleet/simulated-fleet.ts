@@ -2,14 +2,14 @@
  * A ring of simulated agents with rows, in three zones. It measures what an event costs the agents,
  * in the same way as the benchmarks of real fleets.
  */
-import { VirtualPromises } from '../../../simulations/swarm/ring/simulated-parts/virtual-promises.js'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { World } from '../../../simulations/engine/world.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import type { Millis } from '../../../src/base/machine.js'
-import type { NodeEvent } from '../../../src/node/node.js'
-import { FleetAgent, FleetDisk } from './fleet-agent.js'
+import { VirtualPromises } from '../../../simulations/swarm/ring/simulated-parts/virtual-promises.ts'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { World } from '../../../simulations/engine/world.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import type { Millis } from '../../../src/base/machine.ts'
+import type { NodeEvent } from '../../../src/node/node.ts'
+import { FleetAgent, FleetDisk } from './fleet-agent.ts'
 
 export const ZONES = ['z1', 'z2', 'z3']
 /** The first host of each zone. */

@@ -1,5 +1,5 @@
 /** The events of `bench/fleet.py`, for a simulated fleet. */
-import type { FleetResult, SimulatedFleet } from './simulated-fleet.js'
+import type { FleetResult, SimulatedFleet } from './simulated-fleet.ts'
 
 /** Starts all agents. Both results count from that moment. */
 export async function startCold(

@@ -5,16 +5,16 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { assertDefined } from '../../../src/base/assert.js'
-import { DEFAULT_VARIANT } from '../../../simulations/protocols/configurations.js'
-import { SweepCollector } from '../../../simulations/command/sweep/collector.js'
-import { DataFolder } from '../../../simulations/command/sweep/data-folder.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { DEFAULT_VARIANT } from '../../../simulations/protocols/configurations.ts'
+import { SweepCollector } from '../../../simulations/command/sweep/collector.ts'
+import { DataFolder } from '../../../simulations/command/sweep/data-folder.ts'
 import {
   LATER_STORES_FOLDER,
   listStoreFiles,
   STORE_FILE,
   type SavedRun,
-} from '../../../simulations/command/sweep/run-store.js'
+} from '../../../simulations/command/sweep/run-store.ts'
 
 const RUNS = [0, 1, 2, 3, 4, 5]
 const SWEEP = {

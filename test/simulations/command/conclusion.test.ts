@@ -4,8 +4,8 @@ import {
   describeConclusion,
   describeTradeOffs,
   describeWinner,
-} from '../../../simulations/command/conclusion.js'
-import type { Summary } from '../../../simulations/scenarios/measures/summary.js'
+} from '../../../simulations/command/conclusion.ts'
+import type { Summary } from '../../../simulations/scenarios/measures/summary.ts'
 
 const versusSwim = (murmur: Summary, summary: Summary) => ({
   ours: murmur,

@@ -1,13 +1,13 @@
 /** Comparisons are fair by default, and every output states its conditions, with their units. */
 import { expect, test } from '@jest/globals'
-import { parseGossipScenario } from '../../../simulations/command/gossip-file.js'
-import { resolveScenario } from '../../../simulations/command/library/resolve.js'
-import { formatParameter, getParameterUnit } from '../../../simulations/command/parameters.js'
-import { namedScenarios } from '../../../simulations/scenarios/built-in/catalogue.js'
-import { findUnit, formatQuantity } from '../../../simulations/engine/units.js'
-import { parseQuantity } from '../../../src/base/quantity.js'
-import { runCli } from '../../../src/cli/run.js'
-import { FakeContext } from '../../cli/fake-context.js'
+import { parseGossipScenario } from '../../../simulations/command/gossip-file.ts'
+import { resolveScenario } from '../../../simulations/command/library/resolve.ts'
+import { formatParameter, getParameterUnit } from '../../../simulations/command/parameters.ts'
+import { namedScenarios } from '../../../simulations/scenarios/built-in/catalogue.ts'
+import { findUnit, formatQuantity } from '../../../simulations/engine/units.ts'
+import { parseQuantity } from '../../../src/base/quantity.ts'
+import { runCli } from '../../../src/cli/run.ts'
+import { FakeContext } from '../../cli/fake-context.ts'
 
 async function simulate(commandLine: string) {
   const context = new FakeContext()

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals'
-import { formatCsvLine } from '../../../simulations/command/series.js'
+import { formatCsvLine } from '../../../simulations/command/series.ts'
 
 test.each(['-A1', '+acks.mjs', '=1+1', '@SUM(A1)', '\t=A1', '-1+A1'])(
   'the name %j starts no formula',

@@ -1,8 +1,8 @@
 /** Files of edges and of latencies give the same result however they were saved, or a refusal. */
 import { describe, expect, test } from '@jest/globals'
-import { parseGraph } from '../../../simulations/command/data-files/graph-nodes.js'
-import { parseLatencyMatrix } from '../../../simulations/command/data-files/latency-matrix.js'
-import { Random } from '../../../src/base/random.js'
+import { parseGraph } from '../../../simulations/command/data-files/graph-nodes.ts'
+import { parseLatencyMatrix } from '../../../simulations/command/data-files/latency-matrix.ts'
+import { Random } from '../../../src/base/random.ts'
 
 const listNumbers = (notes: readonly string[]): string =>
   notes.join().match(/\d+/g)?.join(' ') ?? ''

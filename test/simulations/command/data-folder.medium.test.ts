@@ -3,10 +3,10 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { EARLIER_RELEASE_FOLDER } from '../../../simulations/command/sweep/earlier-release.js'
-import { listStoreFiles, STORE_FILE } from '../../../simulations/command/sweep/run-store.js'
-import { runCli } from '../../../src/cli/run.js'
-import { FakeContext } from '../../cli/fake-context.js'
+import { EARLIER_RELEASE_FOLDER } from '../../../simulations/command/sweep/earlier-release.ts'
+import { listStoreFiles, STORE_FILE } from '../../../simulations/command/sweep/run-store.ts'
+import { runCli } from '../../../src/cli/run.ts'
+import { FakeContext } from '../../cli/fake-context.ts'
 
 const TABLES = ['series.csv', 'runs.csv', 'runs.jsonl', 'summary.csv']
 const SWEEP = 'convergence --nodes 4 --protocols push'

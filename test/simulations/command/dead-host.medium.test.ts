@@ -5,15 +5,15 @@ import {
   computeExcludedRate,
   describeRunBound,
   describeSweepBound,
-} from '../../../simulations/command/false-alarm-bound.js'
-import { simulate, sweep } from '../../../simulations/command/library/simulate.js'
-import type { ScenarioName } from '../../../simulations/command/library/types.js'
-import { shortenToScope } from '../../../simulations/command/memory.js'
-import { GroupTally } from '../../../simulations/command/sweep/tally.js'
-import { namedScenarios } from '../../../simulations/scenarios/built-in/catalogue.js'
-import { createNodes, createScenario } from '../../../simulations/scenarios/built-in/cluster.js'
-import { runCli } from '../../../src/cli/run.js'
-import { FakeContext } from '../../cli/fake-context.js'
+} from '../../../simulations/command/false-alarm-bound.ts'
+import { simulate, sweep } from '../../../simulations/command/library/simulate.ts'
+import type { ScenarioName } from '../../../simulations/command/library/types.ts'
+import { shortenToScope } from '../../../simulations/command/memory.ts'
+import { GroupTally } from '../../../simulations/command/sweep/tally.ts'
+import { namedScenarios } from '../../../simulations/scenarios/built-in/catalogue.ts'
+import { createNodes, createScenario } from '../../../simulations/scenarios/built-in/cluster.ts'
+import { runCli } from '../../../src/cli/run.ts'
+import { FakeContext } from '../../cli/fake-context.ts'
 
 /** Small clusters, and faults whose length lies between the tolerances of the two thresholds. */
 const OPTIONS: Readonly<Record<string, Record<string, number>>> = {

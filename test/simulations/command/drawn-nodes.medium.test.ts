@@ -1,7 +1,7 @@
 /** Faults that hit a share or a count of the nodes. */
 import { expect, test } from '@jest/globals'
-import { parseGossipScenario } from '../../../simulations/command/gossip-file.js'
-import { simulate, sweep } from '../../../simulations/command/library/simulate.js'
+import { parseGossipScenario } from '../../../simulations/command/gossip-file.ts'
+import { simulate, sweep } from '../../../simulations/command/library/simulate.ts'
 
 const PUBLISH = { at: 2000, fault: { kind: 'publish', node: 'n1', key: 'k', value: 'v' } } as const
 

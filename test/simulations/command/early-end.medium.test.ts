@@ -1,12 +1,12 @@
 /** A run that ends once its measures are known gives the same values as a whole run. */
 import { expect, test } from '@jest/globals'
-import { simulate } from '../../../simulations/command/library/simulate.js'
+import { simulate } from '../../../simulations/command/library/simulate.ts'
 import type {
   ScenarioDocument,
   SimulationOptions,
-} from '../../../simulations/command/library/types.js'
-import { runCli } from '../../../src/cli/run.js'
-import { FakeContext } from '../../cli/fake-context.js'
+} from '../../../simulations/command/library/types.ts'
+import { runCli } from '../../../src/cli/run.ts'
+import { FakeContext } from '../../cli/fake-context.ts'
 
 const publish = (at: number, node: string) =>
   ({ at, fault: { kind: 'publish', node, key: 'k', value: String(at) } }) as const

@@ -1,13 +1,13 @@
 /** Draws a scenario, writes it in equivalent ways, and requires the same trace and measures of each. */
 import { describe, expect, test } from '@jest/globals'
-import { applyVariant } from '../../../simulations/protocols/configurations.js'
-import { parseGossipScenario } from '../../../simulations/command/gossip-file.js'
-import { listIdleLinkSettings } from '../../../simulations/command/idle-links.js'
-import { selectVariants } from '../../../simulations/command/plan.js'
-import { MeasuredRun } from '../../../simulations/scenarios/measures/measured.js'
-import { applyCommonOptions } from '../../../simulations/scenarios/built-in/common-options.js'
-import { at } from '../../../src/base/assert.js'
-import { Random } from '../../../src/base/random.js'
+import { applyVariant } from '../../../simulations/protocols/configurations.ts'
+import { parseGossipScenario } from '../../../simulations/command/gossip-file.ts'
+import { listIdleLinkSettings } from '../../../simulations/command/idle-links.ts'
+import { selectVariants } from '../../../simulations/command/plan.ts'
+import { MeasuredRun } from '../../../simulations/scenarios/measures/measured.ts'
+import { applyCommonOptions } from '../../../simulations/scenarios/built-in/common-options.ts'
+import { at } from '../../../src/base/assert.ts'
+import { Random } from '../../../src/base/random.ts'
 
 const RUN_MS = 20_000
 const EU = ['n1', 'n3', 'n5']

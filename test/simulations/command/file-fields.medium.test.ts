@@ -3,10 +3,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { findFieldUnit, isFieldPath } from '../../../simulations/command/file-fields.js'
-import { runCli } from '../../../src/cli/run.js'
-import { gossipSettings } from '../../../src/gossip/settings.js'
-import { FakeContext } from '../../cli/fake-context.js'
+import { findFieldUnit, isFieldPath } from '../../../simulations/command/file-fields.ts'
+import { runCli } from '../../../src/cli/run.ts'
+import { gossipSettings } from '../../../src/gossip/settings.ts'
+import { FakeContext } from '../../cli/fake-context.ts'
 
 /** Every number differs from the others, so that a test can replace it in the text. */
 const FILE = JSON.stringify({

@@ -15,8 +15,8 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { ensureBuilt } from '../../harness/built.js'
-import { until } from '../../harness/until.js'
+import { ensureBuilt } from '../../harness/built.ts'
+import { until } from '../../harness/until.ts'
 
 const COMMAND = fileURLToPath(new URL('../../../dist/murmur.js', import.meta.url))
 

@@ -1,16 +1,16 @@
 /** Tests `murmuration-cluster/simulate`. From the sources, all runs use the calling thread. */
 import { describe, expect, test } from '@jest/globals'
 import * as heartbeats from '../../../examples/protocols/heartbeats.mjs'
-import { namedScenarios } from '../../../simulations/scenarios/built-in/catalogue.js'
-import { runCli } from '../../../src/cli/run.js'
+import { namedScenarios } from '../../../simulations/scenarios/built-in/catalogue.ts'
+import { runCli } from '../../../src/cli/run.ts'
 import {
   simulate,
   sweep,
   type ScenarioName,
   type SimulatedProtocol,
   type SimulationOptions,
-} from '../../../src/entry/simulate.js'
-import { FakeContext } from '../../cli/fake-context.js'
+} from '../../../src/entry/simulate.ts'
+import { FakeContext } from '../../cli/fake-context.ts'
 
 /** Passes an update from n1 to n2, from n2 to n3, and so on. */
 const relay: SimulatedProtocol = {

@@ -7,11 +7,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, test } from '@jest/globals'
 import { Command } from 'commander'
-import { addSimulations } from '../../../simulations/command/commands.js'
-import { namedScenarios } from '../../../simulations/scenarios/built-in/catalogue.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { runCli } from '../../../src/cli/run.js'
-import { FakeContext } from '../../cli/fake-context.js'
+import { addSimulations } from '../../../simulations/command/commands.ts'
+import { namedScenarios } from '../../../simulations/scenarios/built-in/catalogue.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { runCli } from '../../../src/cli/run.ts'
+import { FakeContext } from '../../cli/fake-context.ts'
 
 /** The value of each option in the run to compare with, and in the changed run. */
 const SCENARIO_VALUES: Record<string, Record<string, [base: string, changed: string]>> = {

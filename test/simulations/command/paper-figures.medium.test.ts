@@ -3,14 +3,14 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from '@jest/globals'
-import type { Chart } from '../../../simulations/command/report/drawing.js'
-import { applyFigureOptions } from '../../../simulations/command/report/figure-options.js'
-import { drawGraph } from '../../../simulations/command/report/graph-layout.js'
-import { createValueAxis } from '../../../simulations/command/report/value-axis.js'
-import { createNodes, createScenario } from '../../../simulations/scenarios/built-in/cluster.js'
-import { runCli } from '../../../src/cli/run.js'
-import { escapeXml } from '../../../src/features/common/core/markup/svg.js'
-import { FakeContext } from '../../cli/fake-context.js'
+import type { Chart } from '../../../simulations/command/report/drawing.ts'
+import { applyFigureOptions } from '../../../simulations/command/report/figure-options.ts'
+import { drawGraph } from '../../../simulations/command/report/graph-layout.ts'
+import { createValueAxis } from '../../../simulations/command/report/value-axis.ts'
+import { createNodes, createScenario } from '../../../simulations/scenarios/built-in/cluster.ts'
+import { runCli } from '../../../src/cli/run.ts'
+import { escapeXml } from '../../../src/features/common/core/markup/svg.ts'
+import { FakeContext } from '../../cli/fake-context.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-figures-'))
 afterAll(() => rmSync(folder, { recursive: true }))

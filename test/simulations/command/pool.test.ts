@@ -1,6 +1,6 @@
 /** Tests how the simulation worker pool handles crashed threads. */
 import { expect, test } from '@jest/globals'
-import { WorkerPool } from '../../../simulations/command/worker-pool.js'
+import { WorkerPool } from '../../../simulations/command/worker-pool.ts'
 
 /** A worker that echoes the seed. Seed 13 throws, and seed 14 exits the thread. */
 const WORKER_SOURCE = `

@@ -1,7 +1,7 @@
 /** Tests progress output if stderr is not a terminal. */
 import { expect, test } from '@jest/globals'
-import { withProgress } from '../../../simulations/command/progress.js'
-import { FakeContext } from '../../cli/fake-context.js'
+import { withProgress } from '../../../simulations/command/progress.ts'
+import { FakeContext } from '../../cli/fake-context.ts'
 
 test('without a terminal, progress prints one line every ten seconds', async () => {
   const context = new FakeContext()

@@ -1,6 +1,6 @@
 /** Tests lists of values in `--compare` and `--protocols`. */
 import { expect, test } from '@jest/globals'
-import { selectVariants } from '../../../simulations/command/plan.js'
+import { selectVariants } from '../../../simulations/command/plan.ts'
 
 const listNames = (text: string): string[] =>
   selectVariants(text, new Map(), '--protocols').map(({ name }) => name)

@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { chromium, type Browser, type Page } from 'playwright-core'
-import { assertDefined } from '../../../src/base/assert.js'
-import { browserPath } from '../../harness/browser.js'
-import { TEST_TIMEOUT_MS } from '../../harness/until.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { browserPath } from '../../harness/browser.ts'
+import { TEST_TIMEOUT_MS } from '../../harness/until.ts'
 
 const SCENARIO = `name: grid
 nodes: 16

@@ -9,20 +9,20 @@ import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Script } from 'node:vm'
 import * as v from 'valibot'
-import { runCli } from '../../../src/cli/run.js'
+import { runCli } from '../../../src/cli/run.ts'
 import {
   estimateMemory,
   findMemoryProblem,
   maxConcurrentRuns,
-} from '../../../simulations/command/memory.js'
-import { parseRingScenario } from '../../../simulations/command/ring-file.js'
-import { parseGossipScenario } from '../../../simulations/command/gossip-file.js'
-import { getOutageSeed } from '../../../simulations/swarm/ring/generators/draw-outage.js'
-import { drawRingScenario } from '../../../simulations/swarm/ring/generators/draw-ring.js'
-import { namedScenarios } from '../../../simulations/scenarios/built-in/catalogue.js'
-import { until } from '../../harness/until.js'
-import { FakeContext } from '../../cli/fake-context.js'
-import { createScenario } from '../../../simulations/scenarios/built-in/cluster.js'
+} from '../../../simulations/command/memory.ts'
+import { parseRingScenario } from '../../../simulations/command/ring-file.ts'
+import { parseGossipScenario } from '../../../simulations/command/gossip-file.ts'
+import { getOutageSeed } from '../../../simulations/swarm/ring/generators/draw-outage.ts'
+import { drawRingScenario } from '../../../simulations/swarm/ring/generators/draw-ring.ts'
+import { namedScenarios } from '../../../simulations/scenarios/built-in/catalogue.ts'
+import { until } from '../../harness/until.ts'
+import { FakeContext } from '../../cli/fake-context.ts'
+import { createScenario } from '../../../simulations/scenarios/built-in/cluster.ts'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
 

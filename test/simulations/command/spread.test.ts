@@ -1,16 +1,16 @@
 /** Tests the animation of who told whom, on hand-made traces. */
 import { runInNewContext } from 'node:vm'
 import { describe, expect, jest, test } from '@jest/globals'
-import { layOutSpread } from '../../../simulations/command/report/spread-layout.js'
+import { layOutSpread } from '../../../simulations/command/report/spread-layout.ts'
 import {
   createPlayerScript,
   listFrameTimes,
   type Spread,
-} from '../../../simulations/command/report/spread-player.js'
+} from '../../../simulations/command/report/spread-player.ts'
 import {
   PropagationTracker,
   type UpdateKind,
-} from '../../../simulations/scenarios/measures/propagation.js'
+} from '../../../simulations/scenarios/measures/propagation.ts'
 
 type Receipt = readonly [receiver: string, time: number, sender?: string]
 

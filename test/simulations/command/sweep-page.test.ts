@@ -1,15 +1,15 @@
 /** Tests the heading of a sweep's HTML report. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { describeLeaders, rankProtocols } from '../../../simulations/command/sweep/leaders.js'
-import { GroupTally, type RunGroup } from '../../../simulations/command/sweep/tally.js'
-import { DEFAULT_VARIANT } from '../../../simulations/protocols/configurations.js'
-import { selectVariants } from '../../../simulations/command/plan.js'
-import { Random } from '../../../src/base/random.js'
-import { renderSweepReport } from '../../../simulations/command/report/sweep-page.js'
-import type { SimulationPlan } from '../../../simulations/command/plan.js'
-import { singleSeed } from '../../../simulations/command/sweep/seeds.js'
-import { detectionScenario } from '../../../simulations/scenarios/built-in/detection.js'
+import { describeLeaders, rankProtocols } from '../../../simulations/command/sweep/leaders.ts'
+import { GroupTally, type RunGroup } from '../../../simulations/command/sweep/tally.ts'
+import { DEFAULT_VARIANT } from '../../../simulations/protocols/configurations.ts'
+import { selectVariants } from '../../../simulations/command/plan.ts'
+import { Random } from '../../../src/base/random.ts'
+import { renderSweepReport } from '../../../simulations/command/report/sweep-page.ts'
+import type { SimulationPlan } from '../../../simulations/command/plan.ts'
+import { singleSeed } from '../../../simulations/command/sweep/seeds.ts'
+import { detectionScenario } from '../../../simulations/scenarios/built-in/detection.ts'
 
 function createPlan(): SimulationPlan {
   const built = detectionScenario.build({ nodes: 3 }, Random.from(1))

@@ -1,6 +1,6 @@
 /** Tests the choice of a linear, log or symlog axis for a set of values. */
 import { expect, test } from '@jest/globals'
-import { createValueAxis } from '../../../simulations/command/report/value-axis.js'
+import { createValueAxis } from '../../../simulations/command/report/value-axis.ts'
 
 test.each([
   { values: [3, 20], type: undefined, ticks: undefined },

@@ -1,12 +1,12 @@
 /** Progress must follow the work of a run, which is far from even in virtual time. */
 import { expect, test } from '@jest/globals'
-import { createRunTask, executeRun, RunControl } from '../../../simulations/command/runner/task.js'
-import { selectVariants } from '../../../simulations/command/plan.js'
-import { WorkEstimate } from '../../../simulations/command/runner/work-estimate.js'
-import { MeasuredRun } from '../../../simulations/scenarios/measures/measured.js'
-import { bootstrapScenario } from '../../../simulations/scenarios/built-in/bootstrap.js'
-import { convergenceScenario } from '../../../simulations/scenarios/built-in/convergence.js'
-import { Random } from '../../../src/base/random.js'
+import { createRunTask, executeRun, RunControl } from '../../../simulations/command/runner/task.ts'
+import { selectVariants } from '../../../simulations/command/plan.ts'
+import { WorkEstimate } from '../../../simulations/command/runner/work-estimate.ts'
+import { MeasuredRun } from '../../../simulations/scenarios/measures/measured.ts'
+import { bootstrapScenario } from '../../../simulations/scenarios/built-in/bootstrap.ts'
+import { convergenceScenario } from '../../../simulations/scenarios/built-in/convergence.ts'
+import { Random } from '../../../src/base/random.ts'
 
 test.each([convergenceScenario, bootstrapScenario])(
   'the progress of $name stays near its fraction of the steps',

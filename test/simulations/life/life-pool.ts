@@ -2,12 +2,12 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { WorkerPool } from '../../../simulations/command/worker-pool.js'
-import type { EpisodeKind } from '../../../simulations/swarm/life/draw-life.js'
-import type { LifeOutcome } from '../../../simulations/swarm/life/life-run.js'
-import { bundleEntry } from '../swarm/bundle.js'
-import type { PlantedBug } from '../swarm/planted.js'
-import { createSwitchPlugin } from '../swarm/switches.js'
+import { WorkerPool } from '../../../simulations/command/worker-pool.ts'
+import type { EpisodeKind } from '../../../simulations/swarm/life/draw-life.ts'
+import type { LifeOutcome } from '../../../simulations/swarm/life/life-run.ts'
+import { bundleEntry } from '../swarm/bundle.ts'
+import type { PlantedBug } from '../swarm/planted.ts'
+import { createSwitchPlugin } from '../swarm/switches.ts'
 
 export interface LifeTask {
   readonly seed: number

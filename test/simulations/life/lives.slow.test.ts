@@ -1,8 +1,8 @@
 /** Short simulated lives must be quiet. The soak runs months. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { NO_BUG } from '../swarm/planted-task.js'
-import { openLifePool, type LifePool } from './life-pool.js'
-import { DAYS, EPHEMERAL_SEED, SEED_WITH_ROWS } from './short-lives.js'
+import { NO_BUG } from '../swarm/planted-task.ts'
+import { openLifePool, type LifePool } from './life-pool.ts'
+import { DAYS, EPHEMERAL_SEED, SEED_WITH_ROWS } from './short-lives.ts'
 
 const TIMEOUT_MS = 900_000
 

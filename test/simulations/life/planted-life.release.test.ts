@@ -1,8 +1,8 @@
 /** The checks of a simulated life must find each planted bug. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { openLifePool, type LifePool } from './life-pool.js'
-import { lifeBugs } from './planted-life.js'
-import { DAYS, EPHEMERAL_SEED, SEED_WITH_ROWS } from './short-lives.js'
+import { openLifePool, type LifePool } from './life-pool.ts'
+import { lifeBugs } from './planted-life.ts'
+import { DAYS, EPHEMERAL_SEED, SEED_WITH_ROWS } from './short-lives.ts'
 
 /** Some bugs need a certain order of events, so the next seeds are tried too. */
 const TRIES = [0, 10, 20]

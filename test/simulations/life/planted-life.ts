@@ -1,6 +1,6 @@
 /** Bugs that harm no row, but make ordinary life noisy or slow. They are applied only to test bundles. */
-import type { EpisodeKind } from '../../../simulations/swarm/life/draw-life.js'
-import type { PlantedBug } from '../swarm/planted.js'
+import type { EpisodeKind } from '../../../simulations/swarm/life/draw-life.ts'
+import type { PlantedBug } from '../swarm/planted.ts'
 
 export interface LifeBug extends PlantedBug {
   /** The check that must find the bug. */

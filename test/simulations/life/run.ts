@@ -1,11 +1,11 @@
 /**
  * Runs simulated lives, prints a line for each, and exits with 1 if any has a violation.
  *
- *     node --import tsx test/simulations/life/run.ts [--seed N] [--runs N] [--days N]
+ *     node test/simulations/life/run.ts [--seed N] [--runs N] [--days N]
  */
 import { parseArgs } from 'node:util'
-import { NO_BUG } from '../swarm/planted-task.js'
-import { openLifePool } from './life-pool.js'
+import { NO_BUG } from '../swarm/planted-task.ts'
+import { openLifePool } from './life-pool.ts'
 
 const { values } = parseArgs({
   options: {

@@ -2,13 +2,13 @@
  * The worker thread that runs lives. The module that selects the bug must be imported first, so that
  * its message listener runs before this one.
  */
-import '../swarm/active-bug.js'
+import '../swarm/active-bug.ts'
 import { parentPort } from 'node:worker_threads'
-import { sha256 } from '../../../src/agent/system/entropy.js'
-import { setSha256Implementation } from '../../../src/cluster/record/digest.js'
-import { drawLife } from '../../../simulations/swarm/life/draw-life.js'
-import { runLife } from '../../../simulations/swarm/life/life-run.js'
-import type { LifeTask } from './life-pool.js'
+import { sha256 } from '../../../src/agent/system/entropy.ts'
+import { setSha256Implementation } from '../../../src/cluster/record/digest.ts'
+import { drawLife } from '../../../simulations/swarm/life/draw-life.ts'
+import { runLife } from '../../../simulations/swarm/life/life-run.ts'
+import type { LifeTask } from './life-pool.ts'
 
 setSha256Implementation(sha256)
 

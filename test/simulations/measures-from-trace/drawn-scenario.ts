@@ -1,8 +1,8 @@
 /** Draws a scenario in which every kind of event happens, with several overlapping updates. */
-import type { FaultStep } from '../../../simulations/engine/fault.js'
-import type { Scenario } from '../../../simulations/engine/scenario.js'
-import { createNodes, createScenario } from '../../../simulations/scenarios/built-in/cluster.js'
-import { Random } from '../../../src/base/random.js'
+import type { FaultStep } from '../../../simulations/engine/fault.ts'
+import type { Scenario } from '../../../simulations/engine/scenario.ts'
+import { createNodes, createScenario } from '../../../simulations/scenarios/built-in/cluster.ts'
+import { Random } from '../../../src/base/random.ts'
 
 export interface Update {
   readonly at: number

@@ -1,6 +1,6 @@
 /** Computes every measure by brute force from a trace, without any code of the recorder. */
-import type { DrawnScenario, Update } from './drawn-scenario.js'
-import type { Trace } from './trace.js'
+import type { DrawnScenario, Update } from './drawn-scenario.ts'
+import type { Trace } from './trace.ts'
 
 const GRACE_MS = 2000
 const CUT_OFF = ['n5', 'n6']

@@ -1,16 +1,16 @@
 /** Checks every measure of every protocol against the complete trace of drawn scenarios. */
 import { describe, expect, test } from '@jest/globals'
 import * as heartbeats from '../../../examples/protocols/heartbeats.mjs'
-import { ROLES } from '../../../simulations/protocols/built-in.js'
-import { builtInProtocols } from '../../../simulations/protocols/catalogue.js'
-import { applyVariant, protocolVariants } from '../../../simulations/protocols/configurations.js'
-import { createEpidemicProtocol } from '../../../simulations/protocols/epidemic.js'
-import { listMeasures } from '../../../simulations/scenarios/measures/scope.js'
-import { withDefaults } from '../../../src/base/settings.js'
-import { sample } from '../../harness/soak.js'
-import { drawScenario, type DrawnScenario, type Update } from './drawn-scenario.js'
-import { ExpectedMeasures } from './expected.js'
-import { traceAgents, traceProtocol, type TracedProtocol, type TracedRun } from './trace.js'
+import { ROLES } from '../../../simulations/protocols/built-in.ts'
+import { builtInProtocols } from '../../../simulations/protocols/catalogue.ts'
+import { applyVariant, protocolVariants } from '../../../simulations/protocols/configurations.ts'
+import { createEpidemicProtocol } from '../../../simulations/protocols/epidemic.ts'
+import { listMeasures } from '../../../simulations/scenarios/measures/scope.ts'
+import { withDefaults } from '../../../src/base/settings.ts'
+import { sample } from '../../harness/soak.ts'
+import { drawScenario, type DrawnScenario, type Update } from './drawn-scenario.ts'
+import { ExpectedMeasures } from './expected.ts'
+import { traceAgents, traceProtocol, type TracedProtocol, type TracedRun } from './trace.ts'
 
 const SEEDS = Array.from({ length: sample(30, 3) }, (_, i) => i + 1)
 const COSTS = ['factMessages', 'factBytes'] as const

@@ -2,18 +2,18 @@
  * Runs a drawn scenario, and records all that happens in one form for every protocol. Which updates
  * a node has is read from its table or from the bytes that it receives, and never from its reports.
  */
-import type { ProtocolRole } from '../../../simulations/protocols/built-in.js'
+import type { ProtocolRole } from '../../../simulations/protocols/built-in.ts'
 import {
   CustomProtocolRun,
   type ConfiguredProtocol,
-} from '../../../simulations/scenarios/custom-run.js'
+} from '../../../simulations/scenarios/custom-run.ts'
 import {
   MeasuredRun,
   type RunMeasurements,
-} from '../../../simulations/scenarios/measures/measured.js'
-import { GossipRun } from '../../../simulations/scenarios/run.js'
-import type { SimulatedEffect, SimulatedNode } from '../../../src/base/simulated-protocol.js'
-import type { DrawnScenario, Update } from './drawn-scenario.js'
+} from '../../../simulations/scenarios/measures/measured.ts'
+import { GossipRun } from '../../../simulations/scenarios/run.ts'
+import type { SimulatedEffect, SimulatedNode } from '../../../src/base/simulated-protocol.ts'
+import type { DrawnScenario, Update } from './drawn-scenario.ts'
 
 export interface TracedEvent {
   readonly at: number

@@ -1,14 +1,14 @@
 /** Tests that the settings which `rebalance` accepts reach its nodes, and that others are refused. */
 import { expect, test } from '@jest/globals'
-import { resolveScenario } from '../../../simulations/command/library/resolve.js'
-import { simulate } from '../../../simulations/command/library/simulate.js'
-import { applySettingOptions } from '../../../simulations/command/plan.js'
-import { overrideSettings } from '../../../simulations/command/setting-overrides.js'
-import { GossipRun } from '../../../simulations/scenarios/run.js'
-import { assertDefined } from '../../../src/base/assert.js'
-import { parseClusterSettings } from '../../../src/cluster/cluster-settings.js'
-import { ringSettings } from '../../../src/cluster/ring-settings.js'
-import type { NodeOptions } from '../../../src/node/node-components.js'
+import { resolveScenario } from '../../../simulations/command/library/resolve.ts'
+import { simulate } from '../../../simulations/command/library/simulate.ts'
+import { applySettingOptions } from '../../../simulations/command/plan.ts'
+import { overrideSettings } from '../../../simulations/command/setting-overrides.ts'
+import { GossipRun } from '../../../simulations/scenarios/run.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { parseClusterSettings } from '../../../src/cluster/cluster-settings.ts'
+import { ringSettings } from '../../../src/cluster/ring-settings.ts'
+import type { NodeOptions } from '../../../src/node/node-components.ts'
 
 const SMALL = { scenario: 'rebalance', options: { nodes: 4, joins: 1, tokens: 2 } } as const
 

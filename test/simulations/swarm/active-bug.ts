@@ -6,14 +6,14 @@
  * state that another left behind.
  */
 import { parentPort } from 'node:worker_threads'
-import { assert, assertDefined } from '../../../src/base/assert.js'
+import { assert, assertDefined } from '../../../src/base/assert.ts'
 import {
   encodeRecord,
   decodeRecord,
   type EncodedRecord,
-} from '../../../src/cluster/record/record-codec.js'
-import { bootstrapRing } from '../../cluster/fixture.js'
-import { NO_BUG, type PlantedTask } from './planted-task.js'
+} from '../../../src/cluster/record/record-codec.ts'
+import { bootstrapRing } from '../../cluster/fixture.ts'
+import { NO_BUG, type PlantedTask } from './planted-task.ts'
 
 /** More records than the cache holds. */
 const EVICTION_RECORD_COUNT = 200

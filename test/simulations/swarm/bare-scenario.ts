@@ -1,4 +1,4 @@
-import type { RingScenario } from '../../../simulations/swarm/ring/ring-scenario.js'
+import type { RingScenario } from '../../../simulations/swarm/ring/ring-scenario.ts'
 
 /**
  * Returns the scenario on a bare disk, with short values, and without batches unless it asks for

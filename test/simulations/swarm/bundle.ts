@@ -6,7 +6,7 @@ import { build, type Plugin } from 'esbuild'
 import { readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import type { SourceChange, PlantedBug } from './planted.js'
+import type { SourceChange, PlantedBug } from './planted.ts'
 
 /**
  * Bundles the regular swarm worker with its unused functions, and a thread that measures its

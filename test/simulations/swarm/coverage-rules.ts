@@ -1,6 +1,6 @@
 /** What the swarm's seeds must reach, and the exceptions. Paths are relative to `src`. */
-import type { FileCoverage } from './coverage.js'
-import type { DirectedTest } from './directed-tests.js'
+import type { FileCoverage } from './coverage.ts'
+import type { DirectedTest } from './directed-tests.ts'
 
 export const PROTOCOL_FOLDERS = [
   ...['src/gossip', 'src/cluster', 'src/locks', 'src/reports', 'src/stops', 'src/node'],

@@ -4,7 +4,7 @@
  */
 import { Session } from 'node:inspector/promises'
 import { BroadcastChannel } from 'node:worker_threads'
-import type { ThreadCoverage } from './coverage.js'
+import type { ThreadCoverage } from './coverage.ts'
 
 const workerUrl = new URL('worker.mjs', import.meta.url).href
 const session = new Session()

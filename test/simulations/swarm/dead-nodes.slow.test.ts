@@ -1,7 +1,7 @@
 /** Runs scenarios in which dead nodes stay dead, with all checks of the ring swarm. */
 import { expect, test } from '@jest/globals'
-import { drawDeadNodes } from '../../../simulations/swarm/ring/generators/draw-dead-nodes.js'
-import { tryRingScenario } from '../../../simulations/swarm/ring/ring-trial.js'
+import { drawDeadNodes } from '../../../simulations/swarm/ring/generators/draw-dead-nodes.ts'
+import { tryRingScenario } from '../../../simulations/swarm/ring/ring-trial.ts'
 
 test.each([
   { seed: 66, what: 'a refused removal rolls no movement back' },

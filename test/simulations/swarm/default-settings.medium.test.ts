@@ -1,14 +1,14 @@
 /** Tests that each swarm runs the settings that ship in at least half of its seeds. */
 import { expect, test } from '@jest/globals'
 import { isDeepStrictEqual } from 'node:util'
-import { drawScenario } from '../../../simulations/swarm/gossip/generators/draw.js'
-import { generateLockScenario } from '../../../simulations/swarm/locks/generators/generate-lock-scenario.js'
-import { drawRingScenario } from '../../../simulations/swarm/ring/generators/draw-ring.js'
-import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
-import { createGossipSettings } from '../../../src/gossip/settings.js'
-import { AssembledRing } from '../../features/kv/agent/assembled-ring.js'
-import { SEEDS_PER_SWARM } from './seed-counts.js'
+import { drawScenario } from '../../../simulations/swarm/gossip/generators/draw.ts'
+import { generateLockScenario } from '../../../simulations/swarm/locks/generators/generate-lock-scenario.ts'
+import { drawRingScenario } from '../../../simulations/swarm/ring/generators/draw-ring.ts'
+import { configurationOf } from '../../../src/agent/configuration/configuration.ts'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
+import { createGossipSettings } from '../../../src/gossip/settings.ts'
+import { AssembledRing } from '../../features/kv/agent/assembled-ring.ts'
+import { SEEDS_PER_SWARM } from './seed-counts.ts'
 
 const DEFAULTS = configurationOf({ dataDir: '/simulated/agents' })
 

@@ -1,7 +1,7 @@
 /** Activates each bug of `planted-directed.ts` while the test that must find it is running. */
 import { expect } from '@jest/globals'
-import { at } from '../../../src/base/assert.js'
-import { directedBugs } from './planted-directed.js'
+import { at } from '../../../src/base/assert.ts'
+import { directedBugs } from './planted-directed.ts'
 
 /** @public The code that switches.ts generates calls this. */
 export function isBugActive(bug: number): boolean {

@@ -1,9 +1,9 @@
 /** Checks the tests that stand in for the swarm where its scenarios do not reach. */
 import { beforeAll, describe, expect, test } from '@jest/globals'
-import { DIRECTLY_TESTED_FUNCTIONS } from './coverage-rules.js'
-import { runDirectedTests, traceFunctions, type TestResults } from './directed-tests.js'
-import { directedBugs } from './planted-directed.js'
-import { plantBehindSwitches } from './switches.js'
+import { DIRECTLY_TESTED_FUNCTIONS } from './coverage-rules.ts'
+import { runDirectedTests, traceFunctions, type TestResults } from './directed-tests.ts'
+import { directedBugs } from './planted-directed.ts'
+import { plantBehindSwitches } from './switches.ts'
 
 // Their own files show that the same tests pass without the bugs.
 describe('with the planted bugs', () => {

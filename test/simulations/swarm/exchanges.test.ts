@@ -1,11 +1,11 @@
 /** Tests the exchange scenarios that CI draws. `seeds.slow.test.ts` runs them. */
 import { expect, test } from '@jest/globals'
-import { parseRingScenario } from '../../../simulations/command/ring-file.js'
+import { parseRingScenario } from '../../../simulations/command/ring-file.ts'
 import {
   FIRST_EXCHANGE_ROUND,
   getExchangeOfSeed,
-} from '../../../simulations/swarm/ring/generators/draw-exchanges.js'
-import { drawRingScenario } from '../../../simulations/swarm/ring/generators/draw-ring.js'
+} from '../../../simulations/swarm/ring/generators/draw-exchanges.ts'
+import { drawRingScenario } from '../../../simulations/swarm/ring/generators/draw-ring.ts'
 
 test.each(['layout', 'incident'] as const)(
   'the first round of exchanges has every %s in both procedures',

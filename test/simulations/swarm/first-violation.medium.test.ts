@@ -1,8 +1,8 @@
 /** Tests where a ring run ends after a violation. */
 import { expect, test } from '@jest/globals'
-import { drawRingScenario } from '../../../simulations/swarm/ring/generators/draw-ring.js'
-import { RingRun } from '../../../simulations/swarm/ring/ring-run.js'
-import { Transcript, type TranscriptFilter } from '../../../simulations/swarm/transcript.js'
+import { drawRingScenario } from '../../../simulations/swarm/ring/generators/draw-ring.ts'
+import { RingRun } from '../../../simulations/swarm/ring/ring-run.ts'
+import { Transcript, type TranscriptFilter } from '../../../simulations/swarm/transcript.ts'
 
 const SEED = 1
 

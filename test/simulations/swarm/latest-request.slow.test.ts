@@ -6,16 +6,16 @@ import { expect, test } from '@jest/globals'
 import {
   drawRequestScenario,
   REQUEST_SCENARIOS,
-} from '../../../simulations/swarm/ring/generators/draw-requests.js'
+} from '../../../simulations/swarm/ring/generators/draw-requests.ts'
 import {
   drawRevisions,
   REVISION_SCENARIOS,
-} from '../../../simulations/swarm/ring/generators/draw-revisions.js'
-import { drawRingScenario } from '../../../simulations/swarm/ring/generators/draw-ring.js'
-import { runRing } from '../../../simulations/swarm/ring/ring-run.js'
-import type { RingScenario } from '../../../simulations/swarm/ring/ring-scenario.js'
-import { sample, soaking } from '../../harness/soak.js'
-import { SEEDS_PER_SWARM } from './seed-counts.js'
+} from '../../../simulations/swarm/ring/generators/draw-revisions.ts'
+import { drawRingScenario } from '../../../simulations/swarm/ring/generators/draw-ring.ts'
+import { runRing } from '../../../simulations/swarm/ring/ring-run.ts'
+import type { RingScenario } from '../../../simulations/swarm/ring/ring-scenario.ts'
+import { sample, soaking } from '../../harness/soak.ts'
+import { SEEDS_PER_SWARM } from './seed-counts.ts'
 
 type ScenarioGenerator = (seed: number) => RingScenario
 

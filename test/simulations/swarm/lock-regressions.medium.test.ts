@@ -3,9 +3,9 @@
  * were checks that demanded too much.
  */
 import { expect, test } from '@jest/globals'
-import { runLockScenario } from '../../../simulations/swarm/locks/lock-run.js'
-import type { LockScenario, LockStep } from '../../../simulations/swarm/locks/lock-scenario.js'
-import { keepSeeds } from '../../harness/seed-shift.js'
+import { runLockScenario } from '../../../simulations/swarm/locks/lock-run.ts'
+import type { LockScenario, LockStep } from '../../../simulations/swarm/locks/lock-scenario.ts'
+import { keepSeeds } from '../../harness/seed-shift.ts'
 
 keepSeeds('each test replays a recorded failure')
 

@@ -1,14 +1,14 @@
 /** Tests the long spans that the seeds of CI draw, their scenario files, and a leave that is missed in one. */
 import { expect, test } from '@jest/globals'
-import { Random } from '../../../src/base/random.js'
-import { parseLockScenario } from '../../../simulations/command/lock-file.js'
-import { parseRingScenario } from '../../../simulations/command/ring-file.js'
-import type { Scenario } from '../../../simulations/engine/scenario.js'
-import { runScenario } from '../../../simulations/scenarios/run.js'
-import { generateLockScenario } from '../../../simulations/swarm/locks/generators/generate-lock-scenario.js'
-import { drawLongSpans, LONG_SPAN_KINDS } from '../../../simulations/swarm/long-spans.js'
-import { drawRingScenario } from '../../../simulations/swarm/ring/generators/draw-ring.js'
-import { SEEDS_PER_SWARM } from './seed-counts.js'
+import { Random } from '../../../src/base/random.ts'
+import { parseLockScenario } from '../../../simulations/command/lock-file.ts'
+import { parseRingScenario } from '../../../simulations/command/ring-file.ts'
+import type { Scenario } from '../../../simulations/engine/scenario.ts'
+import { runScenario } from '../../../simulations/scenarios/run.ts'
+import { generateLockScenario } from '../../../simulations/swarm/locks/generators/generate-lock-scenario.ts'
+import { drawLongSpans, LONG_SPAN_KINDS } from '../../../simulations/swarm/long-spans.ts'
+import { drawRingScenario } from '../../../simulations/swarm/ring/generators/draw-ring.ts'
+import { SEEDS_PER_SWARM } from './seed-counts.ts'
 
 const HOUR_MS = 3_600_000
 

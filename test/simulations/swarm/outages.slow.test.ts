@@ -1,9 +1,9 @@
 /** Runs the first outages of the ring swarm, which begin after the seeds of `seeds.slow.test.ts`. */
 import { expect, test } from '@jest/globals'
-import { findOutageOfSeed } from '../../../simulations/swarm/ring/generators/draw-outage.js'
-import { tryRingSeed } from '../../../simulations/swarm/ring/ring-trial.js'
-import { findMissingOutagePairs } from '../../../simulations/swarm/outage.js'
-import { OUTAGE_SEEDS } from './seed-counts.js'
+import { findOutageOfSeed } from '../../../simulations/swarm/ring/generators/draw-outage.ts'
+import { tryRingSeed } from '../../../simulations/swarm/ring/ring-trial.ts'
+import { findMissingOutagePairs } from '../../../simulations/swarm/outage.ts'
+import { OUTAGE_SEEDS } from './seed-counts.ts'
 
 const TIMEOUT_MS = 600_000
 

@@ -2,8 +2,8 @@
  * Bugs for mutation tests of what an application sees of channels, shards and locks. They are applied
  * only to test bundles.
  */
-import type { PlantedBug } from './planted.js'
-import type { ScenarioFilter } from './scenario-filters.js'
+import type { PlantedBug } from './planted.ts'
+import type { ScenarioFilter } from './scenario-filters.ts'
 
 const hasApplication: ScenarioFilter = ({ application }) => application !== undefined
 const hasHangingAnswers: ScenarioFilter = ({ application }) => application?.answersHang === true

@@ -2,8 +2,8 @@
  * Bugs in code that no swarm runs, or that need an order of events or a size that the swarm rarely or
  * never draws. Each names the test that must fail with it.
  */
-import type { DirectedTest } from './directed-tests.js'
-import type { PlantedBug } from './planted.js'
+import type { DirectedTest } from './directed-tests.ts'
+import type { PlantedBug } from './planted.ts'
 
 interface DirectedBug extends Omit<PlantedBug, 'seed' | 'scenarioFilter'> {
   readonly foundBy: DirectedTest

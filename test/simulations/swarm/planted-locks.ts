@@ -2,7 +2,7 @@
  * Bugs for mutation tests of locks. Each removes one rule of the lock protocol. They are applied
  * only to test bundles.
  */
-import type { PlantedBug } from './planted.js'
+import type { PlantedBug } from './planted.ts'
 
 export const lockBugs: readonly PlantedBug[] = [
   {

@@ -2,13 +2,13 @@
  * Bugs for mutation tests of replica repair. Each removes one rule of the repair protocol. They are
  * applied only to test bundles.
  */
-import type { PlantedBug } from './planted.js'
+import type { PlantedBug } from './planted.ts'
 import {
   hasDelayedWrites,
   movesDuringRepair,
   restoresDiskDuringRepair,
   usesDefaults,
-} from './scenario-filters.js'
+} from './scenario-filters.ts'
 
 export const replicaRepairBugs: readonly PlantedBug[] = [
   {

@@ -2,7 +2,7 @@
  * Bugs for mutation tests of the ring and the data plane. Each removes one safeguard that preserves
  * rows across ring changes. They are applied only to test bundles.
  */
-import type { PlantedBug } from './planted.js'
+import type { PlantedBug } from './planted.ts'
 import {
   hasLongDeadNode,
   changesDuringDiskFailure,
@@ -23,7 +23,7 @@ import {
   hasReturnAndProposerCrash,
   revises,
   streamsFromLaggingSource,
-} from './scenario-filters.js'
+} from './scenario-filters.ts'
 
 export const ringBugs: readonly PlantedBug[] = [
   {

@@ -2,13 +2,13 @@
  * Bugs for mutation tests of reads and writes under full disks, wrong clocks and slow replicas.
  * They are applied only to test bundles.
  */
-import type { PlantedBug } from './planted.js'
+import type { PlantedBug } from './planted.ts'
 import {
   fillsDisk,
   forwardsWrites,
   hasHangingDisk,
   hasPermanentlyDeadNode,
-} from './scenario-filters.js'
+} from './scenario-filters.ts'
 
 export const rowRequestBugs: readonly PlantedBug[] = [
   {

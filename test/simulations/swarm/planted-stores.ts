@@ -2,8 +2,8 @@
  * Bugs for mutation tests of the support for external stores. Each removes a check that the agent
  * makes before it relies on such a store. They are applied only to test bundles.
  */
-import type { PlantedBug } from './planted.js'
-import { crashesExternalStores, movesExternalStore } from './scenario-filters.js'
+import type { PlantedBug } from './planted.ts'
+import { crashesExternalStores, movesExternalStore } from './scenario-filters.ts'
 
 export const externalStoreBugs: readonly PlantedBug[] = [
   {

@@ -1,7 +1,7 @@
 /** The task that is sent to a mutation test worker. */
-import type { RingScenario } from '../../../simulations/swarm/ring/ring-scenario.js'
-import type { LockScenario } from '../../../simulations/swarm/locks/lock-scenario.js'
-import type { Scenario } from '../../../simulations/engine/scenario.js'
+import type { RingScenario } from '../../../simulations/swarm/ring/ring-scenario.ts'
+import type { LockScenario } from '../../../simulations/swarm/locks/lock-scenario.ts'
+import type { Scenario } from '../../../simulations/engine/scenario.ts'
 
 /** A scenario of one of the swarms, and the seed for its random choices. */
 export type SwarmRun = { readonly seed: number } & (

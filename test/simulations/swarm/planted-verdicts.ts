@@ -2,8 +2,8 @@
  * Bugs for mutation tests of the drills. Each makes the cluster report a verdict that is not true.
  * They are applied only to test bundles.
  */
-import type { PlantedBug } from './planted.js'
-import { drillsEpisode, drillsFault } from './scenario-filters.js'
+import type { PlantedBug } from './planted.ts'
+import { drillsEpisode, drillsFault } from './scenario-filters.ts'
 
 export const verdictBugs: readonly PlantedBug[] = [
   {

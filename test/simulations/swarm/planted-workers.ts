@@ -2,7 +2,7 @@
  * Bugs for mutation tests of the versioned store and of the workers that stream and delete ranges.
  * The simulator runs these production classes. The bugs are applied only to test bundles.
  */
-import type { PlantedBug } from './planted.js'
+import type { PlantedBug } from './planted.ts'
 import {
   corruptsRows,
   hasSingleReplica,
@@ -12,7 +12,7 @@ import {
   hasLongKeys,
   losesHints,
   scansSlowly,
-} from './scenario-filters.js'
+} from './scenario-filters.ts'
 
 export const storageWorkerBugs: readonly PlantedBug[] = [
   {

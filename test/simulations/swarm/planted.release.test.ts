@@ -6,13 +6,13 @@
  * If that run no longer detects the bug, the test warns and searches for another, and the soak saves it.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
-import { assertDefined } from '../../../src/base/assert.js'
-import { sample, soaking } from '../../harness/soak.js'
-import { NO_BUG } from './planted-task.js'
-import { saveRun, SAVED_SCENARIOS_DIR } from './saved-scenarios.js'
-import { findFirstFailure, generateCandidateRuns, shrinkRun, type RunExecutor } from './search.js'
-import { loadRecordedRun, swarmBugs } from './swarm-bugs.js'
-import { openSwarmPool, type SwarmPool } from './swarm-pool.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { sample, soaking } from '../../harness/soak.ts'
+import { NO_BUG } from './planted-task.ts'
+import { saveRun, SAVED_SCENARIOS_DIR } from './saved-scenarios.ts'
+import { findFirstFailure, generateCandidateRuns, shrinkRun, type RunExecutor } from './search.ts'
+import { loadRecordedRun, swarmBugs } from './swarm-bugs.ts'
+import { openSwarmPool, type SwarmPool } from './swarm-pool.ts'
 
 /** One thread is enough if the recorded seed still detects the bug. */
 const THREADS = sample(2, 1)

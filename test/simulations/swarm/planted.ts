@@ -2,7 +2,7 @@
  * The types for planted bugs, and the bugs for mutation tests of the gossip protocol. They are
  * applied only to test bundles, one at a time.
  */
-import type { ScenarioFilter } from './scenario-filters.js'
+import type { ScenarioFilter } from './scenario-filters.ts'
 
 export interface PlantedBug extends SourceChange {
   /** A description of the faulty behaviour. */

@@ -1,17 +1,17 @@
 /** Datacenter removals with rows, under the checkers of the ring swarm. */
 import { expect, test } from '@jest/globals'
-import { locateRow } from '../../../simulations/swarm/ring/checkers/data-loss.js'
+import { locateRow } from '../../../simulations/swarm/ring/checkers/data-loss.ts'
 import {
   findDataAgent,
   type RowCoordinator,
-} from '../../../simulations/swarm/ring/simulated-parts/data-agent.js'
-import { KEYSPACE } from '../../../simulations/swarm/ring/keyspace.js'
-import { removeDatacenter } from '../../../simulations/swarm/ring/datacenter-removal/removal-episode.js'
-import { RingRun } from '../../../simulations/swarm/ring/ring-run.js'
-import type { RingScenario } from '../../../simulations/swarm/ring/ring-scenario.js'
-import type { VirtualHost } from '../../../simulations/engine/host.js'
-import { encodeUtf8 } from '../../../src/base/utf8.js'
-import { MIN_HLC_TIME } from '../../../src/features/kv/core/hybrid-clock.js'
+} from '../../../simulations/swarm/ring/simulated-parts/data-agent.ts'
+import { KEYSPACE } from '../../../simulations/swarm/ring/keyspace.ts'
+import { removeDatacenter } from '../../../simulations/swarm/ring/datacenter-removal/removal-episode.ts'
+import { RingRun } from '../../../simulations/swarm/ring/ring-run.ts'
+import type { RingScenario } from '../../../simulations/swarm/ring/ring-scenario.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { encodeUtf8 } from '../../../src/base/utf8.ts'
+import { MIN_HLC_TIME } from '../../../src/features/kv/core/hybrid-clock.ts'
 
 const DETECTION_MS = 15_000
 

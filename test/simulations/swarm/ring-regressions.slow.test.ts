@@ -3,15 +3,15 @@
  * were checks that demanded too much.
  */
 import { expect, test } from '@jest/globals'
-import { checkDatacenterRemoval } from '../../../simulations/swarm/ring/checkers/final-removal-check.js'
-import { drawDrill } from '../../../simulations/swarm/ring/drills/draw-drill.js'
-import { RingCluster } from '../../../simulations/swarm/ring/ring-cluster.js'
-import { RingRun, runRing } from '../../../simulations/swarm/ring/ring-run.js'
-import { performAction, type RingScenario } from '../../../simulations/swarm/ring/ring-scenario.js'
-import { setUpRing } from '../../../simulations/swarm/ring/ring-setup.js'
-import { injectFault } from '../../../simulations/engine/fault.js'
-import { seeds } from '../../harness/soak.js'
-import { toBareScenario } from './bare-scenario.js'
+import { checkDatacenterRemoval } from '../../../simulations/swarm/ring/checkers/final-removal-check.ts'
+import { drawDrill } from '../../../simulations/swarm/ring/drills/draw-drill.ts'
+import { RingCluster } from '../../../simulations/swarm/ring/ring-cluster.ts'
+import { RingRun, runRing } from '../../../simulations/swarm/ring/ring-run.ts'
+import { performAction, type RingScenario } from '../../../simulations/swarm/ring/ring-scenario.ts'
+import { setUpRing } from '../../../simulations/swarm/ring/ring-setup.ts'
+import { injectFault } from '../../../simulations/engine/fault.ts'
+import { seeds } from '../../harness/soak.ts'
+import { toBareScenario } from './bare-scenario.ts'
 
 const createNodeSpec = (name: string) => ({ name, dc: 'dc1', rack: 'rack1', startAt: 0 })
 const listNodeNames = (count: number): string[] =>

@@ -4,9 +4,9 @@
  * detects its bug.
  */
 import { existsSync, writeFileSync } from 'node:fs'
-import { readScenarioFile } from '../../../simulations/command/scenario-file.js'
-import type { SwarmRun } from './planted-task.js'
-import type { PlantedBug } from './planted.js'
+import { readScenarioFile } from '../../../simulations/command/scenario-file.ts'
+import type { SwarmRun } from './planted-task.ts'
+import type { PlantedBug } from './planted.ts'
 
 export const SAVED_SCENARIOS_DIR = 'test/simulations/swarm/saved'
 

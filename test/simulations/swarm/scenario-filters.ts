@@ -3,15 +3,15 @@
  * scenario takes under a millisecond and running it a second, so the search runs only the matching
  * ones.
  */
-import type { ReplicaFault } from '../../../simulations/swarm/ring/drills/combinations.js'
-import type { DrillEpisode } from '../../../simulations/swarm/ring/drills/drill-plan.js'
-import type { Millis } from '../../../src/base/machine.js'
+import type { ReplicaFault } from '../../../simulations/swarm/ring/drills/combinations.ts'
+import type { DrillEpisode } from '../../../simulations/swarm/ring/drills/drill-plan.ts'
+import type { Millis } from '../../../src/base/machine.ts'
 import {
   hasRepair,
   type RingAction,
   type RingScenario,
-} from '../../../simulations/swarm/ring/ring-scenario.js'
-import type { RevisionScenarioName } from '../../../simulations/swarm/ring/generators/draw-revisions.js'
+} from '../../../simulations/swarm/ring/ring-scenario.ts'
+import type { RevisionScenarioName } from '../../../simulations/swarm/ring/generators/draw-revisions.ts'
 
 export type ScenarioFilter = (scenario: RingScenario) => boolean
 type ActionFilter = (action: RingAction, scenario: RingScenario) => boolean

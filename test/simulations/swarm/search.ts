@@ -1,12 +1,12 @@
 /** Searches for a run that detects a planted bug, and shrinks it. */
-import type { Violation } from '../../../simulations/checkers/check.js'
-import { drawRingScenario } from '../../../simulations/swarm/ring/generators/draw-ring.js'
-import type { SwarmKind } from '../../../simulations/command/swarm/task.js'
-import { generateLockScenario } from '../../../simulations/swarm/locks/generators/generate-lock-scenario.js'
-import { drawScenario } from '../../../simulations/swarm/gossip/generators/draw.js'
-import { shrinkSteps } from '../../../simulations/swarm/shrink.js'
-import type { SwarmRun } from './planted-task.js'
-import type { PlantedBug } from './planted.js'
+import type { Violation } from '../../../simulations/checkers/check.ts'
+import { drawRingScenario } from '../../../simulations/swarm/ring/generators/draw-ring.ts'
+import type { SwarmKind } from '../../../simulations/command/swarm/task.ts'
+import { generateLockScenario } from '../../../simulations/swarm/locks/generators/generate-lock-scenario.ts'
+import { drawScenario } from '../../../simulations/swarm/gossip/generators/draw.ts'
+import { shrinkSteps } from '../../../simulations/swarm/shrink.ts'
+import type { SwarmRun } from './planted-task.ts'
+import type { PlantedBug } from './planted.ts'
 
 /** Executes a run and returns its first violation, or null if it passes. */
 export type RunExecutor = (run: SwarmRun) => Promise<Violation | null>

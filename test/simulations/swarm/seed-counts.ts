@@ -1,8 +1,8 @@
 /** The seeds of the swarms that the tests run. */
-import type { SwarmKind } from '../../../simulations/command/swarm/task.js'
-import { OUTAGES_PER_ROUND } from '../../../simulations/swarm/outage.js'
-import { getOutageSeed } from '../../../simulations/swarm/ring/generators/draw-outage.js'
-import { sample } from '../../harness/soak.js'
+import type { SwarmKind } from '../../../simulations/command/swarm/task.ts'
+import { OUTAGES_PER_ROUND } from '../../../simulations/swarm/outage.ts'
+import { getOutageSeed } from '../../../simulations/swarm/ring/generators/draw-outage.ts'
+import { sample } from '../../harness/soak.ts'
 
 /** The number of seeds that each swarm runs, starting at 1: thousands in the soak, hundreds in CI. */
 export const SEEDS_PER_SWARM = {

@@ -15,23 +15,23 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { getOrCompute } from '../../../src/base/cache.js'
-import { WorkerPool } from '../../../simulations/command/worker-pool.js'
+import { getOrCompute } from '../../../src/base/cache.ts'
+import { WorkerPool } from '../../../simulations/command/worker-pool.ts'
 import type {
   SwarmKind,
   SwarmResponse,
   SwarmTask,
-} from '../../../simulations/command/swarm/task.js'
-import { surveySeeds, type SwarmSurvey } from '../../../simulations/command/swarm/survey.js'
-import { findCombinationGaps } from '../../../simulations/swarm/ring/drills/combinations.js'
+} from '../../../simulations/command/swarm/task.ts'
+import { surveySeeds, type SwarmSurvey } from '../../../simulations/command/swarm/survey.ts'
+import { findCombinationGaps } from '../../../simulations/swarm/ring/drills/combinations.ts'
 import {
   FIRST_EXCHANGE_ROUND,
   getExchangeOfSeed,
-} from '../../../simulations/swarm/ring/generators/draw-exchanges.js'
-import { bundleCoveredWorker } from './bundle.js'
-import { formatCoverage, mapCoverageToFiles, requestCoverage } from './coverage.js'
-import { findCoverageGaps, findObsoleteRules, PROTOCOL_FOLDERS } from './coverage-rules.js'
-import { SEEDS_PER_SWARM } from './seed-counts.js'
+} from '../../../simulations/swarm/ring/generators/draw-exchanges.ts'
+import { bundleCoveredWorker } from './bundle.ts'
+import { formatCoverage, mapCoverageToFiles, requestCoverage } from './coverage.ts'
+import { findCoverageGaps, findObsoleteRules, PROTOCOL_FOLDERS } from './coverage-rules.ts'
+import { SEEDS_PER_SWARM } from './seed-counts.ts'
 
 /** With one thread, this file would outlast all others. */
 const THREADS = 2

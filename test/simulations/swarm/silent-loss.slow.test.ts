@@ -4,9 +4,9 @@ import {
   drawSilentLoss,
   MOVEMENT_KINDS,
   type MovementKind,
-} from '../../../simulations/swarm/ring/generators/draw-silent-loss.js'
-import type { RingCount } from '../../../simulations/swarm/ring/ring-counts.js'
-import { runRing } from '../../../simulations/swarm/ring/ring-run.js'
+} from '../../../simulations/swarm/ring/generators/draw-silent-loss.ts'
+import type { RingCount } from '../../../simulations/swarm/ring/ring-counts.ts'
+import { runRing } from '../../../simulations/swarm/ring/ring-run.ts'
 
 const COUNT_BY_MOVEMENT: Readonly<Record<MovementKind, RingCount>> = {
   join: 'join read-new',

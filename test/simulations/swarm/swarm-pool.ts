@@ -2,12 +2,12 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Violation } from '../../../simulations/checkers/check.js'
-import { WorkerPool } from '../../../simulations/command/worker-pool.js'
-import { bundleEntry } from './bundle.js'
-import type { PlantedTask } from './planted-task.js'
-import type { PlantedBug } from './planted.js'
-import { createSwitchPlugin } from './switches.js'
+import type { Violation } from '../../../simulations/checkers/check.ts'
+import { WorkerPool } from '../../../simulations/command/worker-pool.ts'
+import { bundleEntry } from './bundle.ts'
+import type { PlantedTask } from './planted-task.ts'
+import type { PlantedBug } from './planted.ts'
+import { createSwitchPlugin } from './switches.ts'
 
 export interface SwarmPool {
   run(task: PlantedTask): Promise<Violation | null>

@@ -3,10 +3,10 @@
  * Each comment describes the original failure.
  */
 import { expect, test } from '@jest/globals'
-import { runScenario } from '../../../simulations/scenarios/run.js'
-import type { Scenario } from '../../../simulations/engine/scenario.js'
-import { swarmChecks } from '../../../simulations/swarm/gossip/checks.js'
-import { keepSeeds } from '../../harness/seed-shift.js'
+import { runScenario } from '../../../simulations/scenarios/run.ts'
+import type { Scenario } from '../../../simulations/engine/scenario.ts'
+import { swarmChecks } from '../../../simulations/swarm/gossip/checks.ts'
+import { keepSeeds } from '../../harness/seed-shift.ts'
 
 keepSeeds('each test replays a recorded failure')
 

@@ -3,12 +3,12 @@
  * test/simulations/swarm/seeds.slow.test.ts checks that the generated scenarios pass.
  */
 import { expect, test } from '@jest/globals'
-import { findMissingOutagePairs } from '../../../simulations/swarm/outage.js'
-import { runScenario } from '../../../simulations/scenarios/run.js'
-import type { Scenario } from '../../../simulations/engine/scenario.js'
-import { drawScenario, findOutage } from '../../../simulations/swarm/gossip/generators/draw.js'
-import { shrink } from '../../../simulations/swarm/shrink.js'
-import { SEEDS_PER_SWARM } from './seed-counts.js'
+import { findMissingOutagePairs } from '../../../simulations/swarm/outage.ts'
+import { runScenario } from '../../../simulations/scenarios/run.ts'
+import type { Scenario } from '../../../simulations/engine/scenario.ts'
+import { drawScenario, findOutage } from '../../../simulations/swarm/gossip/generators/draw.ts'
+import { shrink } from '../../../simulations/swarm/shrink.ts'
+import { SEEDS_PER_SWARM } from './seed-counts.ts'
 
 test('generated scenarios and their outcomes are determined by the seed', () => {
   expect(drawScenario(7)).toEqual(drawScenario(7))

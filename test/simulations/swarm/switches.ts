@@ -12,8 +12,8 @@ import {
   createSourcePlugin,
   listSourceChanges,
   getSourcePath,
-} from './bundle.js'
-import type { SourceChange, PlantedBug } from './planted.js'
+} from './bundle.ts'
+import type { SourceChange, PlantedBug } from './planted.ts'
 
 interface SwitchedChange {
   /** The index in the list of bugs. */

@@ -1,12 +1,12 @@
 /** Weight changes in the ring swarm: it draws them, and they keep every invariant under load. */
 import { expect, test } from '@jest/globals'
-import { drawRingScenario } from '../../../simulations/swarm/ring/generators/draw-ring.js'
-import { RingRun } from '../../../simulations/swarm/ring/ring-run.js'
+import { drawRingScenario } from '../../../simulations/swarm/ring/generators/draw-ring.ts'
+import { RingRun } from '../../../simulations/swarm/ring/ring-run.ts'
 import type {
   OperatorRequest,
   RingScenario,
   RingStep,
-} from '../../../simulations/swarm/ring/ring-scenario.js'
+} from '../../../simulations/swarm/ring/ring-scenario.ts'
 
 const requestAt = (at: number, by: string, request: OperatorRequest): RingStep => ({
   at,

@@ -5,17 +5,17 @@
 import { appendFileSync, readFileSync, truncateSync } from 'node:fs'
 import { createServer, request as httpRequest, type IncomingMessage } from 'node:http'
 import { deserialize, serialize } from 'node:v8'
-import { assertDefined } from '../../../src/base/assert.js'
-import { getOrCompute } from '../../../src/base/cache.js'
-import { Client } from '../../../src/client/client.js'
-import { ReplicatedStore } from '../../../src/store/replicated-store.js'
-import type { RowStorage, StoreRow, StoreTransport } from '../../../src/store/row-storage.js'
+import { assertDefined } from '../../../src/base/assert.ts'
+import { getOrCompute } from '../../../src/base/cache.ts'
+import { Client } from '../../../src/client/client.ts'
+import { ReplicatedStore } from '../../../src/store/replicated-store.ts'
+import type { RowStorage, StoreRow, StoreTransport } from '../../../src/store/row-storage.ts'
 import {
   OTHER_VARIANTS,
   PLANTED_MISTAKES,
   STORAGE_MISTAKES,
   type StoreVariant,
-} from './variants.js'
+} from './variants.ts'
 
 const { MURMUR_API, STORE_KEYSPACE = '', STORE_PORT, STORE_DIR = '', STORE_SECRET } = process.env
 const name = process.argv[2] ?? ''

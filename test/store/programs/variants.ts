@@ -1,11 +1,11 @@
 /** Ways to change the store of `store.ts`: planted mistakes, and a correct storage that is slow. */
 import { existsSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Random } from '../../../src/base/random.js'
-import type { DataPlaneTask } from '../../../src/client/client.js'
-import type { RowStorage, StoreRow } from '../../../src/store/row-storage.js'
-import { WHOLE_RING } from '../../../src/store/token-intervals.js'
-import { MemoryStorage } from '../memory-storage.js'
+import { Random } from '../../../src/base/random.ts'
+import type { DataPlaneTask } from '../../../src/client/client.ts'
+import type { RowStorage, StoreRow } from '../../../src/store/row-storage.ts'
+import { WHOLE_RING } from '../../../src/store/token-intervals.ts'
+import { MemoryStorage } from '../memory-storage.ts'
 
 type Message = Record<string, unknown>
 type CopyTask = Extract<DataPlaneTask, { kind: 'copy' }>

@@ -3,10 +3,10 @@
  * scheduler: gossip-only members, crash loops, and addresses that pass from one process to another.
  * The nodes may form two clusters with the same name.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { FaultStep } from '../../../engine/fault.js'
-import type { PlannedNode, Scenario } from '../../../engine/scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { FaultStep } from '../../../engine/fault.ts'
+import type { PlannedNode, Scenario } from '../../../engine/scenario.ts'
 
 /** Fits the largest drawn value, but not together with two deleted keys. */
 const METADATA_QUOTA_BYTES = 2048

@@ -2,10 +2,10 @@
  * Makes the links of a drawn scenario lose every large datagram for the whole run, as a tunnel with
  * too small an MTU does. After the faults, some members publish enough to exceed that limit.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { FaultStep } from '../../../engine/fault.js'
-import type { Scenario } from '../../../engine/scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { FaultStep } from '../../../engine/fault.ts'
+import type { Scenario } from '../../../engine/scenario.ts'
 
 /** What an MTU of 420, 576 (the smallest of IPv4) or 1280 (IPv6) leaves after headers and encryption. */
 const LIMITS = [352, 508, 1192]

@@ -3,10 +3,10 @@
  * DNS name that lists all its members, and gives stale answers. New members start together, and
  * then the address of a stopped member passes to the other application.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { FaultStep } from '../../../engine/fault.js'
-import type { PlannedNode, Scenario } from '../../../engine/scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { FaultStep } from '../../../engine/fault.ts'
+import type { PlannedNode, Scenario } from '../../../engine/scenario.ts'
 
 /** By then every member has looked up its seeds a second time, and has reached all of them. */
 const EARLIEST_STOP_AT: Millis = 37_000

@@ -1,8 +1,8 @@
 /** Draws a fault of a given kind: which nodes it hits, how severe it is and how long it lasts. */
-import { assertNever } from '../../../../src/base/assert.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { Fault } from '../../../engine/fault.js'
+import { assertNever } from '../../../../src/base/assert.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { Fault } from '../../../engine/fault.ts'
 
 /** `revival` starts a node that is down; `lost disk` and `old disk` are kinds of restart. */
 export const FAULT_KINDS = [

@@ -3,11 +3,11 @@
  * slow members, when one, several or nearly all of its hosts die at once. Nothing else goes wrong,
  * so that nothing else justifies a slow detection.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import { LEARNING_TIME_MS } from '../../../checkers/time-bounds.js'
-import type { Link, LinkOverride } from '../../../engine/links.js'
-import type { Scenario } from '../../../engine/scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import { LEARNING_TIME_MS } from '../../../checkers/time-bounds.ts'
+import type { Link, LinkOverride } from '../../../engine/links.ts'
+import type { Scenario } from '../../../engine/scenario.ts'
 
 const CONDITIONS = ['slow members', 'slow members', 'distant datacenters', 'none'] as const
 /** Runs with slow members are long, so their clusters are small. */

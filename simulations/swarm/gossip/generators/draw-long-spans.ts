@@ -2,12 +2,12 @@
  * Draws the nodes and steps of a gossip scenario with long spans. While some nodes are away, the
  * others publish metadata, and one may leave.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import { protocolSettings } from '../../../../src/gossip/protocol-settings.js'
-import type { Fault, FaultStep } from '../../../engine/fault.js'
-import type { PlannedNode, Scenario } from '../../../engine/scenario.js'
-import { drawLongSpans, listEndFaults, listStartFaults } from '../../long-spans.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import { protocolSettings } from '../../../../src/gossip/protocol-settings.ts'
+import type { Fault, FaultStep } from '../../../engine/fault.ts'
+import type { PlannedNode, Scenario } from '../../../engine/scenario.ts'
+import { drawLongSpans, listEndFaults, listStartFaults } from '../../long-spans.ts'
 
 const CLUSTER_SIZES = [2, 3, 3, 4, 5, 6]
 /** The nodes have formed a cluster by then. */

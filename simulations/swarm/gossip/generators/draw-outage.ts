@@ -2,12 +2,12 @@
  * Turns the choices for an outage into the nodes and steps of a gossip scenario. Nobody
  * intervenes afterwards: the nodes that run in the end must find each other by themselves.
  */
-import { at } from '../../../../src/base/assert.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { Fault, FaultStep } from '../../../engine/fault.js'
-import type { OutageChoices } from '../../outage.js'
-import type { PlannedNode, Scenario } from '../../../engine/scenario.js'
+import { at } from '../../../../src/base/assert.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { Fault, FaultStep } from '../../../engine/fault.ts'
+import type { OutageChoices } from '../../outage.ts'
+import type { PlannedNode, Scenario } from '../../../engine/scenario.ts'
 
 /** The nodes have formed a cluster by then, even on shared cores. */
 const OUTAGE_AT: Millis = 25_000

@@ -3,10 +3,10 @@
  * restarts, firewalls, and proxy restarts. A third of the seeds have these in addition to other
  * faults.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { Fault, FaultStep } from '../../../engine/fault.js'
-import { getFaultDuration } from '../../../engine/scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { Fault, FaultStep } from '../../../engine/fault.ts'
+import { getFaultDuration } from '../../../engine/scenario.ts'
 
 const REFUSAL_KINDS = [
   /** Processes crash, and their supervisor starts them again. */

@@ -2,15 +2,15 @@
  * Checks that nothing gets slower with age. It compares the traffic and work of the quiet end with those
  * of the quiet start, and the detection of the later deaths with that of the earlier ones.
  */
-import { at } from '../../../../src/base/assert.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import type { NodeEvent } from '../../../../src/node/node.js'
-import type { CheckContext } from '../../../checkers/check-context.js'
-import type { Check, HostStep } from '../../../checkers/check.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { SentMessage } from '../../../engine/network.js'
-import { getFaultPhaseEnd } from '../../../engine/scenario.js'
-import { QUIET_START_MS, type PlannedCause } from './draw-gossip-life.js'
+import { at } from '../../../../src/base/assert.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { NodeEvent } from '../../../../src/node/node.ts'
+import type { CheckContext } from '../../../checkers/check-context.ts'
+import type { Check, HostStep } from '../../../checkers/check.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { SentMessage } from '../../../engine/network.ts'
+import { getFaultPhaseEnd } from '../../../engine/scenario.ts'
+import { QUIET_START_MS, type PlannedCause } from './draw-gossip-life.ts'
 
 /** A whole number of heartbeat periods. */
 const MEASURED_MS: Millis = 15_000

@@ -1,6 +1,6 @@
 /** Looks up what really happened to a host. */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { PlannedCause } from './draw-gossip-life.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { PlannedCause } from './draw-gossip-life.ts'
 
 export class PlannedCauses {
   /** By the name of the host; bounded by the life. */

@@ -1,10 +1,10 @@
 /** Draws the routine of a large cluster that only gossips: rare pauses, and one episode after another. */
-import { at } from '../../../../src/base/assert.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import { ln } from '../../../../src/base/math.js'
-import { Random } from '../../../../src/base/random.js'
-import type { FaultStep } from '../../../engine/fault.js'
-import type { Scenario } from '../../../engine/scenario.js'
+import { at } from '../../../../src/base/assert.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { ln } from '../../../../src/base/math.ts'
+import { Random } from '../../../../src/base/random.ts'
+import type { FaultStep } from '../../../engine/fault.ts'
+import type { Scenario } from '../../../engine/scenario.ts'
 
 /** What really happens to some hosts for a while. */
 export interface PlannedCause {

@@ -2,14 +2,14 @@
  * Checks that every wait ends: each member learns of each death, return and update within the bounds
  * of `checkers/time-bounds.ts`, although the routine never lets the whole cluster come to rest.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { NO_MEMBER, SELF } from '../../../../src/gossip/table/members.js'
-import { findLiveNodes, type LiveNode } from '../../../checkers/agreement.js'
-import type { CheckContext } from '../../../checkers/check-context.js'
-import type { Check, HostStep } from '../../../checkers/check.js'
-import { computeJoinBound, computeSilenceBound } from '../../../checkers/time-bounds.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { PlannedCauses } from './causes.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { NO_MEMBER, SELF } from '../../../../src/gossip/table/members.ts'
+import { findLiveNodes, type LiveNode } from '../../../checkers/agreement.ts'
+import type { CheckContext } from '../../../checkers/check-context.ts'
+import type { Check, HostStep } from '../../../checkers/check.ts'
+import { computeJoinBound, computeSilenceBound } from '../../../checkers/time-bounds.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { PlannedCauses } from './causes.ts'
 
 const POLL_INTERVAL_MS: Millis = 5000
 

@@ -1,7 +1,7 @@
 /** Checks that after the quiet end, each table, queue and disk is as large as the living cluster needs. */
-import type { CheckContext } from '../../../checkers/check-context.js'
-import type { Check } from '../../../checkers/check.js'
-import type { VirtualHost } from '../../../engine/host.js'
+import type { CheckContext } from '../../../checkers/check-context.ts'
+import type { Check } from '../../../checkers/check.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
 
 /** An idle node has a probe and a few heartbeats in flight at most. */
 const MAX_IDLE_LENGTHS: Readonly<Record<string, number>> = { probes: 4, contacts: 4 }

@@ -1,12 +1,12 @@
 /** Runs the life of a cluster that only gossips, under the invariants of gossip and the checks of a life. */
-import type { Millis } from '../../../../src/base/machine.js'
-import { GossipRun, type RunOutcome } from '../../../scenarios/run.js'
-import { AgingCheck } from './aging.js'
-import { PlannedCauses } from './causes.js'
-import { drawGossipLife } from './draw-gossip-life.js'
-import { EndingWaitsCheck } from './ending-waits.js'
-import { LevelCheck } from './level.js'
-import { TrueWarningsCheck } from './true-warnings.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { GossipRun, type RunOutcome } from '../../../scenarios/run.ts'
+import { AgingCheck } from './aging.ts'
+import { PlannedCauses } from './causes.ts'
+import { drawGossipLife } from './draw-gossip-life.ts'
+import { EndingWaitsCheck } from './ending-waits.ts'
+import { LevelCheck } from './level.ts'
+import { TrueWarningsCheck } from './true-warnings.ts'
 
 /** Stops at the first violation, and otherwise runs to the end of the final quiet period. */
 export function runGossipLife(seed: number, duration: Millis): RunOutcome {

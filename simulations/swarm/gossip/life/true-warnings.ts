@@ -2,16 +2,16 @@
  * Checks that every warning is true: it names a host to which something has just happened. An overload
  * never has a cause in such a life. But pauses can coincide, so a small share of the time is tolerated.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { BROKEN_LINKS_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
-import { decodeBrokenLinks } from '../../../../src/gossip/probes/broken-links.js'
-import { SELF } from '../../../../src/gossip/table/members.js'
-import { findMetadataEntry } from '../../../../src/gossip/wire/metadata-set.js'
-import type { Node, NodeEvent } from '../../../../src/node/node.js'
-import type { CheckContext } from '../../../checkers/check-context.js'
-import type { Check, HostStep } from '../../../checkers/check.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { PlannedCauses } from './causes.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { BROKEN_LINKS_METADATA_KEY } from '../../../../src/base/metadata-keys.ts'
+import { decodeBrokenLinks } from '../../../../src/gossip/probes/broken-links.ts'
+import { SELF } from '../../../../src/gossip/table/members.ts'
+import { findMetadataEntry } from '../../../../src/gossip/wire/metadata-set.ts'
+import type { Node, NodeEvent } from '../../../../src/node/node.ts'
+import type { CheckContext } from '../../../checkers/check-context.ts'
+import type { Check, HostStep } from '../../../checkers/check.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { PlannedCauses } from './causes.ts'
 
 const POLL_INTERVAL_MS: Millis = 1000
 /** A warning may outlast its cause by this long, since rumors of it still travel. */

@@ -1,5 +1,5 @@
 /** The ground truth for warnings: what the simulator has done to which nodes, and when. */
-import type { Millis } from '../../../../src/base/machine.js'
+import type { Millis } from '../../../../src/base/machine.ts'
 
 export type CauseKind =
   /** The process has crashed, or the host has no power. */

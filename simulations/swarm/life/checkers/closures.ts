@@ -4,8 +4,8 @@
  * planted leaks in closures go unnoticed, and so fail their test, if that form changes.
  */
 import { Session, type Runtime } from 'node:inspector'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { getOrCompute } from '../../../../src/base/cache.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { getOrCompute } from '../../../../src/base/cache.ts'
 
 /** A scope as the debugger presents it, such as `Closure (createLog)`. */
 interface DebuggerScope {

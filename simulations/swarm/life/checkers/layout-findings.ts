@@ -1,11 +1,11 @@
 /** Judges the findings about the layout of a ring. Their cause is no fault, but the ring's record. */
-import { getAllocationReplication, getTokenRing } from '../../../../src/cluster/plan/layout.js'
-import { predictRebalance } from '../../../../src/cluster/plan/rebalancing.js'
-import type { RingRecord } from '../../../../src/cluster/record/record.js'
-import type { Finding } from '../../../../src/reports/finding.js'
-import { getPlacement } from '../../../../src/ring/placement.js'
-import { findHighest, findIdealShares, measureImbalances } from '../../ring/checkers/imbalance.js'
-import { judgeBalance } from '../../ring/checkers/ring-balance.js'
+import { getAllocationReplication, getTokenRing } from '../../../../src/cluster/plan/layout.ts'
+import { predictRebalance } from '../../../../src/cluster/plan/rebalancing.ts'
+import type { RingRecord } from '../../../../src/cluster/record/record.ts'
+import type { Finding } from '../../../../src/reports/finding.ts'
+import { getPlacement } from '../../../../src/ring/placement.ts'
+import { findHighest, findIdealShares, measureImbalances } from '../../ring/checkers/imbalance.ts'
+import { judgeBalance } from '../../ring/checkers/ring-balance.ts'
 
 /** A rack is small if another has at least this many times its nodes. */
 const SMALL_RACK_RATIO = 3

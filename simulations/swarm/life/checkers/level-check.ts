@@ -2,11 +2,11 @@
  * Checks that state returns to its level: after the second round of a routine, the agent that has
  * lived through both holds no more than it did at a quiet moment of the first.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { LivingCluster } from '../living-cluster.js'
-import { ClosureReader } from './closures.js'
-import { listLimits } from './state-limits.js'
-import { measureState, NO_SIZE, type StateSizes } from './state-sizes.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { LivingCluster } from '../living-cluster.ts'
+import { ClosureReader } from './closures.ts'
+import { listLimits } from './state-limits.ts'
+import { measureState, NO_SIZE, type StateSizes } from './state-sizes.ts'
 
 /** A probe or a report in flight takes entries, so growth must show in each of these measurements. */
 const MEASUREMENTS = 3

@@ -1,8 +1,8 @@
 /** Limits the lines that one cause puts into the log of one process. */
-import type { LogLevel } from '../../../../src/agent/events/event-types.js'
-import { getOrCompute } from '../../../../src/base/cache.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { Cause } from './causes.js'
+import type { LogLevel } from '../../../../src/agent/events/event-types.ts'
+import { getOrCompute } from '../../../../src/base/cache.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { Cause } from './causes.ts'
 
 const MAX_WARNINGS = 1
 /** During one cut, the health score rises by its eight steps, and falls again. That is half of this. */

@@ -1,11 +1,11 @@
 /** Computes whether a quorum was lost, from the hosts that were away at the same moment. */
-import { getTokenRing, listReplications } from '../../../../src/cluster/plan/layout.js'
-import { getRingVoters, type RingRecord } from '../../../../src/cluster/record/record.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import { getPlacement } from '../../../../src/ring/placement.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import { majority } from '../../ring/checkers/quorums.js'
-import type { Cause } from './causes.js'
+import { getTokenRing, listReplications } from '../../../../src/cluster/plan/layout.ts'
+import { getRingVoters, type RingRecord } from '../../../../src/cluster/record/record.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import { getPlacement } from '../../../../src/ring/placement.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import { majority } from '../../ring/checkers/quorums.ts'
+import type { Cause } from './causes.ts'
 
 export type QuorumKind = 'ring voters' | 'lock voters' | 'replicas'
 

@@ -1,8 +1,8 @@
 /** Measures all that an agent holds in memory and on its disk, without a list of it. */
 import { getEventListeners } from 'node:events'
-import { BoundedMap } from '../../../../src/base/bounded-map.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { ClosureReader } from './closures.js'
+import { BoundedMap } from '../../../../src/base/bounded-map.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { ClosureReader } from './closures.ts'
 
 /**
  * The size of each collection, by the class or function and the field that hold it. Collections of

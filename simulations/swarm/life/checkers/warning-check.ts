@@ -2,17 +2,17 @@
  * Checks that every warning is true: it has a cause in the life, names only nodes that are subject to
  * that cause, has the severity of that cause, and ends soon after it. A status that is not settled is judged in the same way.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { LoggedLine } from '../../../../src/agent/events/log.js'
-import type { Finding } from '../../../../src/reports/finding.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { RingChecks } from '../../ring/checkers/ring-checks.js'
-import type { WaitBounds } from '../../ring/checkers/wait-bounds.js'
-import type { Cause, Causes } from './causes.js'
-import { isTrueOfLayout } from './layout-findings.js'
-import { LogVolume } from './log-volume.js'
-import { hasLostQuorum } from './lost-quorums.js'
-import { FINDING_RULES, LOG_RULES, UNSETTLED_RULE, type WarningRule } from './warning-rules.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { LoggedLine } from '../../../../src/agent/events/log.ts'
+import type { Finding } from '../../../../src/reports/finding.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { RingChecks } from '../../ring/checkers/ring-checks.ts'
+import type { WaitBounds } from '../../ring/checkers/wait-bounds.ts'
+import type { Cause, Causes } from './causes.ts'
+import { isTrueOfLayout } from './layout-findings.ts'
+import { LogVolume } from './log-volume.ts'
+import { hasLostQuorum } from './lost-quorums.ts'
+import { FINDING_RULES, LOG_RULES, UNSETTLED_RULE, type WarningRule } from './warning-rules.ts'
 
 interface RaisedWarning {
   /** Where it appeared, and its code. */

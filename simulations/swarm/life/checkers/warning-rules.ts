@@ -1,7 +1,7 @@
 /** What makes each warning true. A warning without a rule here is never true in an ordinary life. */
-import type { WaitBounds } from '../../ring/checkers/wait-bounds.js'
-import type { CauseKind } from './causes.js'
-import type { QuorumKind } from './lost-quorums.js'
+import type { WaitBounds } from '../../ring/checkers/wait-bounds.ts'
+import type { CauseKind } from './causes.ts'
+import type { QuorumKind } from './lost-quorums.ts'
 
 export interface WarningRule {
   /** Each node that the warning names must be subject to one of these. */

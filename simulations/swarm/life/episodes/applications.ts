@@ -1,12 +1,12 @@
 /** The episodes in which applications use the cluster. */
-import type { Millis } from '../../../../src/base/machine.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { TAG_METADATA_PREFIX } from '../../../../src/gossip/tags.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import { createKeyspaceChange } from '../../ring/ring-scenario.js'
-import { VirtualAgent } from '../../ring/simulated-parts/virtual-agent.js'
-import { HOUR_MS } from '../draw-life.js'
-import type { LifeOperator } from '../life-operator.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { TAG_METADATA_PREFIX } from '../../../../src/gossip/tags.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import { createKeyspaceChange } from '../../ring/ring-scenario.ts'
+import { VirtualAgent } from '../../ring/simulated-parts/virtual-agent.ts'
+import { HOUR_MS } from '../draw-life.ts'
+import type { LifeOperator } from '../life-operator.ts'
 
 const INSTANCES = 2
 /** An instance that crashes while it starts has run for up to this long. */

@@ -1,15 +1,15 @@
 /** The episodes in which an application uses the locks, channels and shards of its agent. */
-import { assert, at } from '../../../../src/base/assert.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { MAX_SESSION_TTL_MS } from '../../../../src/locks/timing.js'
-import type { VirtualHost } from '../../../engine/host.js'
+import { assert, at } from '../../../../src/base/assert.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { MAX_SESSION_TTL_MS } from '../../../../src/locks/timing.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
 import {
   getApplicationAgent,
   VirtualAgent,
   type ApplicationAgent,
-} from '../../ring/simulated-parts/virtual-agent.js'
-import type { LifeOperator } from '../life-operator.js'
-import type { LivingCluster } from '../living-cluster.js'
+} from '../../ring/simulated-parts/virtual-agent.ts'
+import type { LifeOperator } from '../life-operator.ts'
+import type { LivingCluster } from '../living-cluster.ts'
 
 const LOCKS_PER_EPISODE = 20
 const ELECTIONS_PER_EPISODE = 3

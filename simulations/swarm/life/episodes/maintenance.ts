@@ -1,7 +1,7 @@
 /** The episodes in which an operator works on the agents. */
-import { HOUR_MS } from '../draw-life.js'
-import type { LifeOperator } from '../life-operator.js'
-import { holdLock } from './library.js'
+import { HOUR_MS } from '../draw-life.ts'
+import type { LifeOperator } from '../life-operator.ts'
+import { holdLock } from './library.ts'
 
 /** Restarts each agent but the resident, as soon as that is safe. */
 export async function restartAll(operator: LifeOperator): Promise<void> {

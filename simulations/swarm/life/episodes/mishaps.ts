@@ -1,10 +1,10 @@
 /** The episodes that nobody has planned. */
-import { at } from '../../../../src/base/assert.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import { injectFault } from '../../../engine/fault.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { LifeOperator } from '../life-operator.js'
-import type { LivingCluster } from '../living-cluster.js'
+import { at } from '../../../../src/base/assert.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { injectFault } from '../../../engine/fault.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { LifeOperator } from '../life-operator.ts'
+import type { LivingCluster } from '../living-cluster.ts'
 
 const CABLE_FAULTS = 3
 const STALLS = 3

@@ -2,13 +2,13 @@
  * Checks lock safety from the events that clients receive: no lock has two holders at once, fencing
  * tokens increase, also across the loss of a cluster, and a counter that checks tokens loses no update.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { MAX_CLOCK_DRIFT } from '../../../../src/locks/timing.js'
-import { WORK_STOP_MS } from '../../../../src/cluster/lock-durations.js'
-import type { Violation } from '../../../checkers/check.js'
-import { Exemptions } from '../../../checkers/exemptions.js'
-import { FencedCounter } from './fenced-counter.js'
-import { ZERO_LOCK_COUNTS, type LockCount, type LockCounts } from '../lock-counts.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { MAX_CLOCK_DRIFT } from '../../../../src/locks/timing.ts'
+import { WORK_STOP_MS } from '../../../../src/cluster/lock-durations.ts'
+import type { Violation } from '../../../checkers/check.ts'
+import { Exemptions } from '../../../checkers/exemptions.ts'
+import { FencedCounter } from './fenced-counter.ts'
+import { ZERO_LOCK_COUNTS, type LockCount, type LockCounts } from '../lock-counts.ts'
 
 /** A lock that a client has been granted and has not yet lost or released. */
 export interface ObservedHeldLock {

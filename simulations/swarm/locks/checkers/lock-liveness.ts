@@ -3,12 +3,12 @@
  * do not block a queue, every agent acquires every lock in turn with a minority down, and a list
  * query gets a response. In the end, no agent reports any more that too few voters respond.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { majority } from '../../../../src/cluster/record/record.js'
-import { FAULT_FREE_LINK } from '../../../engine/links.js'
-import { DRAIN_MS } from '../simulated-parts/lock-faults.js'
-import { GRACE_PERIOD_MS, type LockHarness } from '../lock-harness.js'
-import type { VirtualLockHost } from '../simulated-parts/lock-world.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { majority } from '../../../../src/cluster/record/record.ts'
+import { FAULT_FREE_LINK } from '../../../engine/links.ts'
+import { DRAIN_MS } from '../simulated-parts/lock-faults.ts'
+import { GRACE_PERIOD_MS, type LockHarness } from '../lock-harness.ts'
+import type { VirtualLockHost } from '../simulated-parts/lock-world.ts'
 
 /** An upper bound on the leases that must expire in sequence before all agents are served. */
 const MAX_LEASE_EXPIRIES = 20

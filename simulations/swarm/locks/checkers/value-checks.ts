@@ -3,9 +3,9 @@
  * had read, no version has two successors, and no read returns a version older than the newest one
  * observed before the read began.
  */
-import { toClockBallot } from '../../../../src/locks/clock-ballot.js'
-import type { LockEvent } from '../../../../src/locks/lock-event.js'
-import type { LockChecks } from './lock-checks.js'
+import { toClockBallot } from '../../../../src/locks/clock-ballot.ts'
+import type { LockEvent } from '../../../../src/locks/lock-event.ts'
+import type { LockChecks } from './lock-checks.ts'
 
 type ValueEvent = Extract<LockEvent, { readonly kind: 'lock.text' }>
 

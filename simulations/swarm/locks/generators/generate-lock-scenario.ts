@@ -5,11 +5,11 @@
  * `lock-scenario.ts` describes the fields and the fault kinds. The labels passed to `fork`
  * determine the random streams, so changing one changes the scenario of every seed.
  */
-import { AGENT_LOCK_TTL_MS } from '../../../../src/cluster/lock-durations.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import { Random } from '../../../../src/base/random.js'
-import { drawLongSpans } from '../../long-spans.js'
-import type { LockFault, LockScenario, LockStep, ValueLoad } from '../lock-scenario.js'
+import { AGENT_LOCK_TTL_MS } from '../../../../src/cluster/lock-durations.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { Random } from '../../../../src/base/random.ts'
+import { drawLongSpans } from '../../long-spans.ts'
+import type { LockFault, LockScenario, LockStep, ValueLoad } from '../lock-scenario.ts'
 import {
   LOCK_TTL_MS,
   withDelayedReplies,
@@ -20,7 +20,7 @@ import {
   withRotatingPartition,
   withSuspends,
   withTtl,
-} from './lock-scenario-variants.js'
+} from './lock-scenario-variants.ts'
 
 const FAULT_KINDS = [
   'restart',

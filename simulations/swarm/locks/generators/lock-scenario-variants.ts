@@ -2,11 +2,11 @@
  * Variants of a random lock scenario. Each creates a situation that random faults would almost never
  * produce.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import { MAX_TRACKED_WRITERS } from '../../../../src/locks/lock.js'
-import { CLIENT_STOP_MS } from '../../../../src/locks/timing.js'
-import type { LockFault, LockLoad, LockScenario, LockStep } from '../lock-scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import { MAX_TRACKED_WRITERS } from '../../../../src/locks/lock.ts'
+import { CLIENT_STOP_MS } from '../../../../src/locks/timing.ts'
+import type { LockFault, LockLoad, LockScenario, LockStep } from '../lock-scenario.ts'
 
 /** The lease for which all scenarios are drawn. `withTtl` adapts them to another. */
 export const LOCK_TTL_MS: Millis = 2000

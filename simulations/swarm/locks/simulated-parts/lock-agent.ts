@@ -9,11 +9,11 @@ import type {
   Machine,
   Millis,
   Ticket,
-} from '../../../../src/base/machine.js'
-import type { LockCommand, LockEvent } from '../../../../src/locks/lock-event.js'
-import { Locks, type LocksOptions } from '../../../../src/locks/lock-subsystem.js'
-import type { LockVoters } from '../../../../src/cluster/record/record.js'
-import { SuspendableClock } from './suspendable-clock.js'
+} from '../../../../src/base/machine.ts'
+import type { LockCommand, LockEvent } from '../../../../src/locks/lock-event.ts'
+import { Locks, type LocksOptions } from '../../../../src/locks/lock-subsystem.ts'
+import type { LockVoters } from '../../../../src/cluster/record/record.ts'
+import { SuspendableClock } from './suspendable-clock.ts'
 
 export type LockInput =
   | LockCommand

@@ -6,21 +6,21 @@
  * Some clients model external commands: separate processes that keep running while their agent is
  * paused or dead, and that take time to stop.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
 import {
   MAX_CLOCK_DRIFT,
   CLIENT_STOP_MS,
   CLIENT_HEARTBEAT_TIMEOUT_MS,
-} from '../../../../src/locks/timing.js'
-import { WORK_STOP_MS } from '../../../../src/cluster/lock-durations.js'
-import type { AcquireRequest, LockEvent } from '../../../../src/locks/lock-event.js'
-import type { LockCount } from '../lock-counts.js'
-import type { FencedCounter } from '../checkers/fenced-counter.js'
-import type { ObservedHeldLock, LockChecks } from '../checkers/lock-checks.js'
-import type { LockLoad } from '../lock-scenario.js'
-import type { VirtualLockHost, LockWorld } from './lock-world.js'
-import { RequestScheduler } from './request-scheduler.js'
+} from '../../../../src/locks/timing.ts'
+import { WORK_STOP_MS } from '../../../../src/cluster/lock-durations.ts'
+import type { AcquireRequest, LockEvent } from '../../../../src/locks/lock-event.ts'
+import type { LockCount } from '../lock-counts.ts'
+import type { FencedCounter } from '../checkers/fenced-counter.ts'
+import type { ObservedHeldLock, LockChecks } from '../checkers/lock-checks.ts'
+import type { LockLoad } from '../lock-scenario.ts'
+import type { VirtualLockHost, LockWorld } from './lock-world.ts'
+import { RequestScheduler } from './request-scheduler.ts'
 
 interface SimulatedLockClient {
   readonly host: VirtualLockHost

@@ -1,7 +1,7 @@
 /** Injects the loss of a whole cluster, and the rise of the fencing floor that a restore requests. */
-import type { Millis } from '../../../../src/base/machine.js'
-import { toClockBallot } from '../../../../src/locks/clock-ballot.js'
-import type { LockHarness } from '../lock-harness.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { toClockBallot } from '../../../../src/locks/clock-ballot.ts'
+import type { LockHarness } from '../lock-harness.ts'
 
 const POLL_INTERVAL_MS: Millis = 10
 

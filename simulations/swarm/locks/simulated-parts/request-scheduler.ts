@@ -1,7 +1,7 @@
 /** Schedules the requests of simulated clients after random pauses. */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { VirtualLockHost, LockWorld } from './lock-world.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { VirtualLockHost, LockWorld } from './lock-world.ts'
 
 export class RequestScheduler {
   private readonly world: LockWorld

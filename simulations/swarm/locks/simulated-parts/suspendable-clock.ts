@@ -2,8 +2,8 @@
  * The clock of a simulated agent on Linux. Its monotonic clock stands still during a suspend, and
  * the agent's own `SuspendCounter` has to recover that time from the uptime and the wall clock.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { SuspendCounter } from '../../../../src/base/suspend-counter.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { SuspendCounter } from '../../../../src/base/suspend-counter.ts'
 
 /** As in /proc/uptime. */
 const UPTIME_STEP_MS: Millis = 10

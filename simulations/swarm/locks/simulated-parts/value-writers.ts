@@ -3,17 +3,17 @@
  * names the version that it replaces, so that `ValueChecks` can detect a write that was lost,
  * applied twice or undone.
  */
-import type { Random } from '../../../../src/base/random.js'
-import type { LockEvent } from '../../../../src/locks/lock-event.js'
-import { VALUE_REGISTER_PREFIX } from '../../../../src/locks/lock.js'
-import type { ValueLoad } from '../lock-scenario.js'
-import type { VirtualLockHost, LockWorld } from './lock-world.js'
-import { RequestScheduler } from './request-scheduler.js'
+import type { Random } from '../../../../src/base/random.ts'
+import type { LockEvent } from '../../../../src/locks/lock-event.ts'
+import { VALUE_REGISTER_PREFIX } from '../../../../src/locks/lock.ts'
+import type { ValueLoad } from '../lock-scenario.ts'
+import type { VirtualLockHost, LockWorld } from './lock-world.ts'
+import { RequestScheduler } from './request-scheduler.ts'
 import {
   encodeWrittenValue,
   type ValueChecks,
   type ValueOperation,
-} from '../checkers/value-checks.js'
+} from '../checkers/value-checks.ts'
 
 interface Writer {
   readonly host: VirtualLockHost

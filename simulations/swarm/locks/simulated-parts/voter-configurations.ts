@@ -3,9 +3,9 @@
  * reconfiguration can start only after a majority of the newest voters has completed the state
  * transfer from the previous voters.
  */
-import { assertDefined } from '../../../../src/base/assert.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import { majority, type LockVoters } from '../../../../src/cluster/record/record.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import { majority, type LockVoters } from '../../../../src/cluster/record/record.ts'
 
 export class VoterConfigurations {
   /** Oldest first; bounded by the scenario. */

@@ -1,15 +1,15 @@
 /** Runs an instance of the application on every agent, and checks that it works after the faults. */
-import type { Millis } from '../../../../src/base/machine.js'
-import { Random } from '../../../../src/base/random.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { RingCluster } from '../ring-cluster.js'
-import type { ApplicationPlan } from '../ring-scenario.js'
-import { getApplicationAgent, VirtualAgent } from '../simulated-parts/virtual-agent.js'
-import { ChannelChecks } from './channel-checks.js'
-import { HolderChecks } from './holder-checks.js'
-import { ApplicationInstance, LEADER_NAME, LOCK_NAME, type SharedApplication } from './instance.js'
-import { ApplicationProcess } from './process.js'
-import { ShardChecks } from './shard-checks.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { Random } from '../../../../src/base/random.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { RingCluster } from '../ring-cluster.ts'
+import type { ApplicationPlan } from '../ring-scenario.ts'
+import { getApplicationAgent, VirtualAgent } from '../simulated-parts/virtual-agent.ts'
+import { ChannelChecks } from './channel-checks.ts'
+import { HolderChecks } from './holder-checks.ts'
+import { ApplicationInstance, LEADER_NAME, LOCK_NAME, type SharedApplication } from './instance.ts'
+import { ApplicationProcess } from './process.ts'
+import { ShardChecks } from './shard-checks.ts'
 
 /** Covers a lock's failover, and the longest work that began during the faults. */
 const RECOVERY_LIMIT_MS: Millis = 30_000

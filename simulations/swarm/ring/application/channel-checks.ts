@@ -1,9 +1,9 @@
 /** Checks the guarantee of channels against the messages that the instances send and receive. */
-import { at } from '../../../../src/base/assert.js'
-import { getOrCompute } from '../../../../src/base/cache.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import type { RingChecks } from '../checkers/ring-checks.js'
-import type { ApplicationProcess } from './process.js'
+import { at } from '../../../../src/base/assert.ts'
+import { getOrCompute } from '../../../../src/base/cache.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import type { RingChecks } from '../checkers/ring-checks.ts'
+import type { ApplicationProcess } from './process.ts'
 
 interface Message {
   readonly from: HostId

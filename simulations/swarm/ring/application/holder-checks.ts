@@ -2,10 +2,10 @@
  * Checks the guarantee of locks against the grants that the instances see, whether of `lock`, `lead`
  * or a shard's `start`.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { World } from '../../../engine/world.js'
-import type { RingChecks } from '../checkers/ring-checks.js'
-import type { ApplicationProcess } from './process.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { World } from '../../../engine/world.ts'
+import type { RingChecks } from '../checkers/ring-checks.ts'
+import type { ApplicationProcess } from './process.ts'
 
 /** The documented time between a holder's notification and the next grant. */
 const NOTICE_MS: Millis = 1000

@@ -3,21 +3,21 @@
  * messages, owns and asks shards, takes a lock, and campaigns for leadership. It tells the checkers
  * all that it sees.
  */
-import { deferred, sleepUnlessAborted } from '../../../../src/agent/system/deferred.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { ServiceClock } from '../../../../src/base/timers.js'
-import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.js'
-import { ChannelError } from '../../../../src/features/channels/agent/channel-error.js'
-import { LockError } from '../../../../src/features/locks/agent/lock-error.js'
-import { ShareError } from '../../../../src/features/sharding/agent/share-error.js'
-import type { Share } from '../../../../src/features/sharding/agent/shared-group.js'
-import type { ApplicationPlan } from '../ring-scenario.js'
-import type { ApplicationAgent } from '../simulated-parts/virtual-agent.js'
-import type { ChannelChecks } from './channel-checks.js'
-import type { Grant, HolderChecks } from './holder-checks.js'
-import type { ApplicationProcess } from './process.js'
-import type { ShardTerm, ShardChecks } from './shard-checks.js'
+import { deferred, sleepUnlessAborted } from '../../../../src/agent/system/deferred.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { ServiceClock } from '../../../../src/base/timers.ts'
+import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.ts'
+import { ChannelError } from '../../../../src/features/channels/agent/channel-error.ts'
+import { LockError } from '../../../../src/features/locks/agent/lock-error.ts'
+import { ShareError } from '../../../../src/features/sharding/agent/share-error.ts'
+import type { Share } from '../../../../src/features/sharding/agent/shared-group.ts'
+import type { ApplicationPlan } from '../ring-scenario.ts'
+import type { ApplicationAgent } from '../simulated-parts/virtual-agent.ts'
+import type { ChannelChecks } from './channel-checks.ts'
+import type { Grant, HolderChecks } from './holder-checks.ts'
+import type { ApplicationProcess } from './process.ts'
+import type { ShardTerm, ShardChecks } from './shard-checks.ts'
 
 /** What all instances of a run share. */
 export interface SharedApplication {

@@ -1,7 +1,7 @@
 /** What the checkers know of the process in which an instance of the application runs. */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import type { VirtualHost } from '../../../engine/host.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
 
 export class ApplicationProcess {
   readonly host: VirtualHost

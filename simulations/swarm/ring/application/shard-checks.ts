@@ -1,11 +1,11 @@
 /** Checks the guarantee of sharding, and each handover, against the callbacks and responses. */
-import { at } from '../../../../src/base/assert.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import { LockError } from '../../../../src/features/locks/agent/lock-error.js'
-import type { World } from '../../../engine/world.js'
-import type { RingChecks } from '../checkers/ring-checks.js'
-import type { Grant, HolderChecks, HolderTerm } from './holder-checks.js'
-import type { ApplicationProcess } from './process.js'
+import { at } from '../../../../src/base/assert.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { LockError } from '../../../../src/features/locks/agent/lock-error.ts'
+import type { World } from '../../../engine/world.ts'
+import type { RingChecks } from '../checkers/ring-checks.ts'
+import type { Grant, HolderChecks, HolderTerm } from './holder-checks.ts'
+import type { ApplicationProcess } from './process.ts'
 
 /** The time for which an instance owns a shard. */
 export interface ShardTerm {

@@ -1,11 +1,11 @@
 /** Applies the checks of the record chain to a scenario that runs outside the ring swarm. */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { NodeEvent } from '../../../../src/node/node.js'
-import type { Check, HostStep } from '../../../checkers/check.js'
-import type { CheckContext } from '../../../checkers/check-context.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import { OutageLog } from './outage-log.js'
-import { RecordChainChecks } from './record-chain-checks.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { NodeEvent } from '../../../../src/node/node.ts'
+import type { Check, HostStep } from '../../../checkers/check.ts'
+import type { CheckContext } from '../../../checkers/check-context.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import { OutageLog } from './outage-log.ts'
+import { RecordChainChecks } from './record-chain-checks.ts'
 
 export class ChainCheck implements Check {
   readonly name = 'chain'

@@ -2,39 +2,39 @@
  * Records the operations of the simulated clients in the histories, and checks each response
  * against them.
  */
-import { assertDefined } from '../../../../src/base/assert.js'
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { includesReplica, getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.js'
-import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { includesReplica, getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.ts'
+import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.ts'
 import type {
   RowErrorCode,
   RowOperationOutcome,
-} from '../../../../src/features/kv/core/requests/coordinator.js'
+} from '../../../../src/features/kv/core/requests/coordinator.ts'
 import {
   decodeRowLocation,
   encodeRowEntry,
   encodeRowKey,
-} from '../../../../src/features/kv/core/row.js'
-import { getWatermarkTime } from '../../../../src/features/kv/core/store/write-rules.js'
+} from '../../../../src/features/kv/core/row.ts'
+import { getWatermarkTime } from '../../../../src/features/kv/core/store/write-rules.ts'
 import {
   decodeRowVersion,
   type Fence,
   type RowTimestamp,
-} from '../../../../src/features/kv/core/version.js'
-import type { Exemptions } from '../../../checkers/exemptions.js'
-import { countNeededReplicas, getPromisedLevel, GLOBAL_QUORUM_LEVELS } from './quorums.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import { locateRow } from './data-loss.js'
-import type { DataAgent } from '../simulated-parts/data-agent.js'
-import type { CombinationTracker } from '../drills/combinations.js'
-import type { ClientHistory, CoordinatorInfo, ReadLowerBound } from './history.js'
-import { decodeClientValue, KEYSPACE } from '../keyspace.js'
-import type { OperationHistory, RecordedOperation } from './operation-history.js'
-import type { RingCheckName, RingCount } from '../ring-counts.js'
-import type { RowStore } from '../simulated-parts/row-store.js'
-import { LONG_KEY_LENGTH } from '../simulated-parts/workload.js'
+} from '../../../../src/features/kv/core/version.ts'
+import type { Exemptions } from '../../../checkers/exemptions.ts'
+import { countNeededReplicas, getPromisedLevel, GLOBAL_QUORUM_LEVELS } from './quorums.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import { locateRow } from './data-loss.ts'
+import type { DataAgent } from '../simulated-parts/data-agent.ts'
+import type { CombinationTracker } from '../drills/combinations.ts'
+import type { ClientHistory, CoordinatorInfo, ReadLowerBound } from './history.ts'
+import { decodeClientValue, KEYSPACE } from '../keyspace.ts'
+import type { OperationHistory, RecordedOperation } from './operation-history.ts'
+import type { RingCheckName, RingCount } from '../ring-counts.ts'
+import type { RowStore } from '../simulated-parts/row-store.ts'
+import { LONG_KEY_LENGTH } from '../simulated-parts/workload.ts'
 
 /** Holds the histories, and receives the counts and violations that the clients observe. */
 export interface ClientObserver {

@@ -10,17 +10,17 @@ import {
   getRemovedHosts,
   NO_AUTHOR,
   type ChangeRequest,
-} from '../../../../src/cluster/change-request.js'
+} from '../../../../src/cluster/change-request.ts'
 import {
   previewChange,
   type PreviewResult,
-} from '../../../../src/cluster/changes/preview/preview.js'
-import { listMoveParts } from '../../../../src/cluster/record/batch.js'
-import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
-import type { RecordedDecision, RingRecord } from '../../../../src/cluster/record/record.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import type { Exemptions } from '../../../checkers/exemptions.js'
-import type { VirtualHost } from '../../../engine/host.js'
+} from '../../../../src/cluster/changes/preview/preview.ts'
+import { listMoveParts } from '../../../../src/cluster/record/batch.ts'
+import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.ts'
+import type { RecordedDecision, RingRecord } from '../../../../src/cluster/record/record.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import type { Exemptions } from '../../../checkers/exemptions.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
 
 interface DryRun {
   /** The digest of the record under which it ran. */

@@ -2,18 +2,18 @@
  * Decides which acknowledged writes are lost when an operator accepts data loss: those that no
  * surviving replica holds. All others must still be read.
  */
-import { assertDefined } from '../../../../src/base/assert.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { getReplicaPlan, type ReplicaPlan } from '../../../../src/cluster/plan/replica-plan.js'
-import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.js'
-import { decodeRowLocation, encodeRowKey } from '../../../../src/features/kv/core/row.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import { majority } from './quorums.js'
-import type { ClientHistory } from './history.js'
-import { KEYSPACE } from '../keyspace.js'
-import { listMovedRanges } from './moved-ranges.js'
-import type { IsLost } from './operation-history.js'
-import type { ReplicaStates } from './overlap.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { getReplicaPlan, type ReplicaPlan } from '../../../../src/cluster/plan/replica-plan.ts'
+import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.ts'
+import { decodeRowLocation, encodeRowKey } from '../../../../src/features/kv/core/row.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import { majority } from './quorums.ts'
+import type { ClientHistory } from './history.ts'
+import { KEYSPACE } from '../keyspace.ts'
+import { listMovedRanges } from './moved-ranges.ts'
+import type { IsLost } from './operation-history.ts'
+import type { ReplicaStates } from './overlap.ts'
 
 /**
  * Returns the nodes that a new record removes with data loss.

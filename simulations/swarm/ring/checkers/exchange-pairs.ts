@@ -2,15 +2,15 @@
  * Checks that a decommission with a successor never splits: the old node leaves in the same record in
  * which the new one becomes a normal member, or neither happens. A standby agent never joins by itself.
  */
-import type { ChangeRequest } from '../../../../src/cluster/change-request.js'
+import type { ChangeRequest } from '../../../../src/cluster/change-request.ts'
 import {
   findBannedNode,
   findRingMember,
   type RingRecord,
-} from '../../../../src/cluster/record/record.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { RingCheckContext } from './ring-check-context.js'
+} from '../../../../src/cluster/record/record.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { RingCheckContext } from './ring-check-context.ts'
 
 interface Decommission {
   readonly id: string

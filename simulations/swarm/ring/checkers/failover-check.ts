@@ -2,13 +2,13 @@
  * Checks that a healthy ring in three datacenters survives the loss of one without an operator.
  * It runs at the end of a scenario, so the voters are wherever the earlier changes have left them.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { ringKeys } from '../../../../src/cluster/changes/wire/durable-ring.js'
-import { getRingVoters, type RingRecord } from '../../../../src/cluster/record/record.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { World } from '../../../engine/world.js'
-import { isHealthy } from '../datacenter-removal/removal-episode.js'
-import type { RingChecks } from './ring-checks.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { ringKeys } from '../../../../src/cluster/changes/wire/durable-ring.ts'
+import { getRingVoters, type RingRecord } from '../../../../src/cluster/record/record.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { World } from '../../../engine/world.ts'
+import { isHealthy } from '../datacenter-removal/removal-episode.ts'
+import type { RingChecks } from './ring-checks.ts'
 
 /** Covers the grace period after a reset of the lock state. */
 const FIRST_LOCK_TIMEOUT_MS: Millis = 120_000

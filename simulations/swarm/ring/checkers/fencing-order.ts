@@ -2,7 +2,7 @@
  * Checks fenced rows: once a lock holder's operation has completed, no read may return a write with
  * a lower fencing token, unless that operation already returned the same value.
  */
-import type { Fence } from '../../../../src/features/kv/core/version.js'
+import type { Fence } from '../../../../src/features/kv/core/version.ts'
 
 /** The value that a lock holder read or wrote. */
 interface FencedResult {

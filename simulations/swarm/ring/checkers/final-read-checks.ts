@@ -1,15 +1,15 @@
 /** Checks that reads and snapshots return every acknowledged row once the faults have ended. */
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import { HOLD_TIMEOUT_MS } from '../../../../src/features/kv/core/streaming/snapshot-barrier.js'
-import { RoundTrips } from '../../../checkers/round-trips.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import { findDataAgent } from '../simulated-parts/data-agent.js'
-import type { SnapshotBounds } from './history.js'
-import { decodeClientValue, KEYSPACE } from '../keyspace.js'
-import { hasReplicaQuorum } from '../simulated-parts/operator-cleanup.js'
-import type { RingCluster } from '../ring-cluster.js'
-import type { SnapshotRows } from '../simulated-parts/snapshot-rows.js'
+import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { HOLD_TIMEOUT_MS } from '../../../../src/features/kv/core/streaming/snapshot-barrier.ts'
+import { RoundTrips } from '../../../checkers/round-trips.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import { findDataAgent } from '../simulated-parts/data-agent.ts'
+import type { SnapshotBounds } from './history.ts'
+import { decodeClientValue, KEYSPACE } from '../keyspace.ts'
+import { hasReplicaQuorum } from '../simulated-parts/operator-cleanup.ts'
+import type { RingCluster } from '../ring-cluster.ts'
+import type { SnapshotRows } from '../simulated-parts/snapshot-rows.ts'
 
 /** Allows for retries, because single reads may fail if disks are slow or ranges are moving. */
 const READ_ALL_TIMEOUT_MS: Millis = 60_000

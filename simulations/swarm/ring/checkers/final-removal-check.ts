@@ -2,17 +2,17 @@
  * The last check of some ring-change runs: a datacenter is lost and removed, while the clients of
  * the others keep reading and writing. No write that a survivor holds may become unreadable.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { Random } from '../../../../src/base/random.js'
-import { findUnreadableWrites, listSurvivingWrites, type SurvivingWrite } from './data-loss.js'
-import { checkHealthAfterFailover } from './failover-check.js'
-import { checkAllRowsReadable } from './final-read-checks.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { Random } from '../../../../src/base/random.ts'
+import { findUnreadableWrites, listSurvivingWrites, type SurvivingWrite } from './data-loss.ts'
+import { checkHealthAfterFailover } from './failover-check.ts'
+import { checkAllRowsReadable } from './final-read-checks.ts'
 import {
   canRunRemovalEpisode,
   runRemovalEpisode,
   type EpisodeClients,
-} from '../datacenter-removal/removal-episode.js'
-import type { RingCluster } from '../ring-cluster.js'
+} from '../datacenter-removal/removal-episode.ts'
+import type { RingCluster } from '../ring-cluster.ts'
 
 /** The time allowed for a datacenter to become healthy after its restart. */
 const RESTART_TIMEOUT_MS: Millis = 20_000

@@ -2,19 +2,19 @@
  * Checks that repair makes all replicas equal and purges all tombstones once the faults have ended,
  * and that it does so again after each of the scenario's final disk faults.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { Random } from '../../../../src/base/random.js'
-import { checkAllRowsReadable, checkSnapshot, reportStall } from './final-read-checks.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { Random } from '../../../../src/base/random.ts'
+import { checkAllRowsReadable, checkSnapshot, reportStall } from './final-read-checks.ts'
 import {
   awaitRoutineRepair,
   checkRepairAfterRestart,
   checkRepairAfterReturn,
   writePast,
-} from './repair-schedule-checks.js'
-import type { RingCluster } from '../ring-cluster.js'
-import { correctClocks } from '../simulated-parts/operator-cleanup.js'
-import type { RingOperator } from '../simulated-parts/ring-operator.js'
-import { applyRowFault, type RowFault } from '../simulated-parts/row-faults.js'
+} from './repair-schedule-checks.ts'
+import type { RingCluster } from '../ring-cluster.ts'
+import { correctClocks } from '../simulated-parts/operator-cleanup.ts'
+import type { RingOperator } from '../simulated-parts/ring-operator.ts'
+import { applyRowFault, type RowFault } from '../simulated-parts/row-faults.ts'
 
 /** All replicas respond to a write within this time, even on the slowest disks. */
 export const MAX_WRITE_RESPONSE_MS: Millis = 10_000

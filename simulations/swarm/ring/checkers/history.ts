@@ -3,20 +3,20 @@
  * decide. `OperationHistory` checks linearizability. Versions are compared as bytes, which sort by
  * timestamp.
  */
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import { getOrCompute } from '../../../../src/base/cache.js'
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
-import { compareTimestamps, isWritten } from '../../../../src/features/kv/core/store/row-fence.js'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { getOrCompute } from '../../../../src/base/cache.ts'
+import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import { compareTimestamps, isWritten } from '../../../../src/features/kv/core/store/row-fence.ts'
 import {
   isTombstoneVersion,
   decodeVersionMillis,
   decodeRowVersion,
-} from '../../../../src/features/kv/core/version.js'
-import type { RingRecord } from '../../../../src/cluster/record/record.js'
-import { mustReadSeeWrite } from './read-write-overlap.js'
-import { FencingOrderCheck } from './fencing-order.js'
-import { getQuorumScopes, type IsLost, type QuorumScope } from './operation-history.js'
-import { Exemptions } from '../../../checkers/exemptions.js'
+} from '../../../../src/features/kv/core/version.ts'
+import type { RingRecord } from '../../../../src/cluster/record/record.ts'
+import { mustReadSeeWrite } from './read-write-overlap.ts'
+import { FencingOrderCheck } from './fencing-order.ts'
+import { getQuorumScopes, type IsLost, type QuorumScope } from './operation-history.ts'
+import { Exemptions } from '../../../checkers/exemptions.ts'
 
 /**
  * The versions that were acknowledged when an operation started. It must reflect the newest one

@@ -1,11 +1,11 @@
 /** Checks the verdicts that a replica has lost rows, and that it is repaired. */
-import { isTombstoneVersion } from '../../../../src/features/kv/core/version.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import type { Range } from '../../../../src/ring/range.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import { locateRow } from './data-loss.js'
-import type { IsLost } from './operation-history.js'
-import type { RingCheckContext } from './ring-check-context.js'
+import { isTombstoneVersion } from '../../../../src/features/kv/core/version.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import type { Range } from '../../../../src/ring/range.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import { locateRow } from './data-loss.ts'
+import type { IsLost } from './operation-history.ts'
+import type { RingCheckContext } from './ring-check-context.ts'
 
 type AckedWrite = readonly [name: string, version: Uint8Array]
 

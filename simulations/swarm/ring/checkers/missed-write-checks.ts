@@ -6,20 +6,20 @@ import {
   includesReplica,
   getReplicaPlan,
   type ReplicaPlan,
-} from '../../../../src/cluster/plan/replica-plan.js'
-import { decodeRowLocation, encodeRowKey } from '../../../../src/features/kv/core/row.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.js'
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import type { Hints } from '../../../../src/features/kv/core/repair/hints.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import { rangeContains } from '../../../../src/ring/range.js'
-import type { Exemptions } from '../../../checkers/exemptions.js'
-import { majority } from './quorums.js'
-import type { IsLost } from './operation-history.js'
-import { KEYSPACE } from '../keyspace.js'
-import type { RowStore } from '../simulated-parts/row-store.js'
+} from '../../../../src/cluster/plan/replica-plan.ts'
+import { decodeRowLocation, encodeRowKey } from '../../../../src/features/kv/core/row.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.ts'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import type { Hints } from '../../../../src/features/kv/core/repair/hints.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import { rangeContains } from '../../../../src/ring/range.ts'
+import type { Exemptions } from '../../../checkers/exemptions.ts'
+import { majority } from './quorums.ts'
+import type { IsLost } from './operation-history.ts'
+import { KEYSPACE } from '../keyspace.ts'
+import type { RowStore } from '../simulated-parts/row-store.ts'
 
 interface AckedWrite {
   readonly key: string

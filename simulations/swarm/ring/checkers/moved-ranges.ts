@@ -2,11 +2,11 @@
  * Finds the ranges that a movement changes by brute force, so that the checks do not depend on the
  * planner's own account of them.
  */
-import { getMovePlacements } from '../../../../src/cluster/plan/affected-ranges.js'
-import { type Move, type RingRecord } from '../../../../src/cluster/record/record.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import type { Member } from '../../../../src/ring/member.js'
-import { majority } from './quorums.js'
+import { getMovePlacements } from '../../../../src/cluster/plan/affected-ranges.ts'
+import { type Move, type RingRecord } from '../../../../src/cluster/record/record.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import type { Member } from '../../../../src/ring/member.ts'
+import { majority } from './quorums.ts'
 
 /** The replicas of a range before and after a movement, and those among them that gain it. */
 export interface MovedRange {

@@ -2,11 +2,11 @@
  * Checks that requests reach a member within seconds after gossip shows it at a new address. The
  * simulator has no TCP pool; `test/agent/net/stale-connections.test.ts` covers that.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { injectFault } from '../../../engine/fault.js'
-import type { World } from '../../../engine/world.js'
-import type { SimulatedClients } from '../simulated-parts/clients.js'
-import type { RingChecks } from './ring-checks.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { injectFault } from '../../../engine/fault.ts'
+import type { World } from '../../../engine/world.ts'
+import type { SimulatedClients } from '../simulated-parts/clients.ts'
+import type { RingChecks } from './ring-checks.ts'
 
 const GOSSIP_TIMEOUT_MS: Millis = 30_000
 /** Allows for a few slow disk reads and writes. */

@@ -3,12 +3,12 @@
  * knows nothing of timestamps. Linearizability holds only among operations whose quorums overlap,
  * so the history of a key is checked once for each quorum scope.
  */
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
-import type { Millis } from '../../../../src/base/machine.js'
+import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
 import {
   findLinearizabilityViolation,
   type RegisterOperation,
-} from '../../../checkers/linearizability.js'
+} from '../../../checkers/linearizability.ts'
 
 /** A majority of all replicas, or of those in one datacenter. */
 export type QuorumScope = 'quorum' | `dc ${string}`

@@ -2,11 +2,11 @@
  * Checks the way back from an outage without an operator. `PolicyChecks` judges each removal, and
  * whether the policies finish.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { findRingMember, getRingVoters } from '../../../../src/cluster/record/record.js'
-import { checkAllRowsReadable } from './final-read-checks.js'
-import type { RingCluster } from '../ring-cluster.js'
-import type { OutageExpectations } from '../ring-scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { findRingMember, getRingVoters } from '../../../../src/cluster/record/record.ts'
+import { checkAllRowsReadable } from './final-read-checks.ts'
+import type { RingCluster } from '../ring-cluster.ts'
+import type { OutageExpectations } from '../ring-scenario.ts'
 
 /** The time for the running nodes to find each other once the policies have finished. */
 const HEALING_TIMEOUT_MS: Millis = 60_000

@@ -2,12 +2,12 @@
  * Measures for how long an outage has kept each node from the ring voters. It reads the simulator's
  * own state, so no verdict of the failure detector can excuse the removal of a reachable node.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import { majority } from './quorums.js'
-import { toMicros } from '../../../engine/clock.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { World } from '../../../engine/world.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import { majority } from './quorums.ts'
+import { toMicros } from '../../../engine/clock.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { World } from '../../../engine/world.ts'
 
 /** The voters must notice the end of an outage within this time. */
 const RETURN_DETECTION_MS: Millis = 30_000

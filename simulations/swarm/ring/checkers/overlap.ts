@@ -8,9 +8,9 @@
  * 3. Once a movement has passed a barrier, no request from before the stage that waited for it may
  *   succeed.
  */
-import { assertDefined } from '../../../../src/base/assert.js'
-import { getOrCompute } from '../../../../src/base/cache.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { getOrCompute } from '../../../../src/base/cache.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
 import {
   getReplicaPlan,
   hasSameReplicas,
@@ -18,12 +18,12 @@ import {
   type ReplicaSet,
   type ReplicaPlan,
   type RowLocation,
-} from '../../../../src/cluster/plan/replica-plan.js'
-import { decodeRowLocation, encodeRowKey } from '../../../../src/features/kv/core/row.js'
-import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import { majority } from './quorums.js'
-import { KEYSPACE } from '../keyspace.js'
+} from '../../../../src/cluster/plan/replica-plan.ts'
+import { decodeRowLocation, encodeRowKey } from '../../../../src/features/kv/core/row.ts'
+import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import { majority } from './quorums.ts'
+import { KEYSPACE } from '../keyspace.ts'
 
 /** A range of epochs in which a key had the same placement. */
 interface PlacementPeriod {

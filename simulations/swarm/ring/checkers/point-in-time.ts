@@ -2,11 +2,11 @@
  * Checks that a snapshot shows one point in time: with any write, it has every write that a quorum
  * had acknowledged before that one began. A value that a client moves between keys is one such pair.
  */
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import { decodeClientValue } from '../keyspace.js'
-import type { ClientHistory } from './history.js'
-import type { RecordedOperation } from './operation-history.js'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { decodeClientValue } from '../keyspace.ts'
+import type { ClientHistory } from './history.ts'
+import type { RecordedOperation } from './operation-history.ts'
 
 type SavedVersions = ReadonlyMap<string, Uint8Array>
 

@@ -8,11 +8,11 @@
  * - own place: a node with an empty disk replaces its predecessor instead of joining beside it.
  * - policies: every automatic policy finishes once the faults have ended.
  */
-import { memoize } from '../../../../src/base/cache.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import { parseClusterSettings } from '../../../../src/cluster/cluster-settings.js'
-import { getTokenRing } from '../../../../src/cluster/plan/layout.js'
-import { listMoveParts } from '../../../../src/cluster/record/batch.js'
+import { memoize } from '../../../../src/base/cache.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { parseClusterSettings } from '../../../../src/cluster/cluster-settings.ts'
+import { getTokenRing } from '../../../../src/cluster/plan/layout.ts'
+import { listMoveParts } from '../../../../src/cluster/record/batch.ts'
 import {
   findBannedNode,
   findRingMember,
@@ -20,14 +20,14 @@ import {
   getRingVoters,
   type RecordMember,
   type RingRecord,
-} from '../../../../src/cluster/record/record.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import { getPlacement } from '../../../../src/ring/placement.js'
-import { majority } from './quorums.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import { findDataAgent } from '../simulated-parts/data-agent.js'
-import { judgeBalance, type Balance } from './ring-balance.js'
-import type { RingCheckName } from '../ring-counts.js'
+} from '../../../../src/cluster/record/record.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import { getPlacement } from '../../../../src/ring/placement.ts'
+import { majority } from './quorums.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import { findDataAgent } from '../simulated-parts/data-agent.ts'
+import { judgeBalance, type Balance } from './ring-balance.ts'
+import type { RingCheckName } from '../ring-counts.ts'
 
 /** How often downtime is sampled, and the rules of each node are audited. */
 const SAMPLE_INTERVAL: Millis = 2000

@@ -3,17 +3,17 @@
  * settles, and a stop that is safe is approved. The operator first restores the ring, which is possible
  * unless a quorum is lost.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { Random } from '../../../../src/base/random.js'
-import { listReplicaCounts } from '../../../../src/cluster/plan/layout.js'
-import { getRingVoters, type RingRecord } from '../../../../src/cluster/record/record.js'
-import type { Finding } from '../../../../src/reports/finding.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import { awaitStopApproval } from '../drills/agent-verdicts.js'
-import type { RingCluster } from '../ring-cluster.js'
-import type { RingOperator } from '../simulated-parts/ring-operator.js'
-import { listHostFindings } from '../simulated-parts/virtual-agent.js'
-import { computeWaitBounds, type WaitBounds } from './wait-bounds.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { Random } from '../../../../src/base/random.ts'
+import { listReplicaCounts } from '../../../../src/cluster/plan/layout.ts'
+import { getRingVoters, type RingRecord } from '../../../../src/cluster/record/record.ts'
+import type { Finding } from '../../../../src/reports/finding.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import { awaitStopApproval } from '../drills/agent-verdicts.ts'
+import type { RingCluster } from '../ring-cluster.ts'
+import type { RingOperator } from '../simulated-parts/ring-operator.ts'
+import { listHostFindings } from '../simulated-parts/virtual-agent.ts'
+import { computeWaitBounds, type WaitBounds } from './wait-bounds.ts'
 
 /** These findings stay for minutes after the incidents that they count. */
 const INSTABILITY_CODES = ['node.unstable', 'member.suspected', 'node.stalled']

@@ -3,15 +3,15 @@
  * that the read may use. A coordinator with a stale ring record may read from a former replica,
  * because the end of a movement waits only for a majority.
  */
-import { assertDefined } from '../../../../src/base/assert.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
 import {
   includesReplica,
   getReplicaPlan,
   type ReplicaPlan,
-} from '../../../../src/cluster/plan/replica-plan.js'
-import { decodeRowLocation, encodeRowKey } from '../../../../src/features/kv/core/row.js'
-import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.js'
+} from '../../../../src/cluster/plan/replica-plan.ts'
+import { decodeRowLocation, encodeRowKey } from '../../../../src/features/kv/core/row.ts'
+import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.ts'
 
 /** A read and a write of a key, with the records of their coordinators. */
 export interface ReadWritePair {

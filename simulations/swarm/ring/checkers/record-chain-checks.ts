@@ -12,30 +12,30 @@
  *
  * A recovery starts a second chain. The lost nodes may continue the first, which must stay a chain.
  */
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import { getOrCompute } from '../../../../src/base/cache.js'
-import type { Millis } from '../../../../src/base/machine.js'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { getOrCompute } from '../../../../src/base/cache.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
 import {
   restoreRing,
   ringKeys,
   type RestoredRing,
-} from '../../../../src/cluster/changes/wire/durable-ring.js'
-import { getAffectedReplicas } from '../../../../src/cluster/plan/affected-ranges.js'
+} from '../../../../src/cluster/changes/wire/durable-ring.ts'
+import { getAffectedReplicas } from '../../../../src/cluster/plan/affected-ranges.ts'
 import {
   findMoveParts,
   getLastStreamId,
   listMoveParts,
-} from '../../../../src/cluster/record/batch.js'
-import { digestHex, type RecordDigest } from '../../../../src/cluster/record/digest.js'
-import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
-import { getRingVoters, type Move, type RingRecord } from '../../../../src/cluster/record/record.js'
-import { majority } from './quorums.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import { listMovedRanges } from './moved-ranges.js'
-import type { OutageLog } from './outage-log.js'
-import { RequestedChangeCheck } from './requested-changes.js'
-import type { RingCheckName } from '../ring-counts.js'
-import { findSuccessorViolations } from './successor-checks.js'
+} from '../../../../src/cluster/record/batch.ts'
+import { digestHex, type RecordDigest } from '../../../../src/cluster/record/digest.ts'
+import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.ts'
+import { getRingVoters, type Move, type RingRecord } from '../../../../src/cluster/record/record.ts'
+import { majority } from './quorums.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import { listMovedRanges } from './moved-ranges.ts'
+import type { OutageLog } from './outage-log.ts'
+import { RequestedChangeCheck } from './requested-changes.ts'
+import type { RingCheckName } from '../ring-counts.ts'
+import { findSuccessorViolations } from './successor-checks.ts'
 
 /** After this time all nodes know that a node is dead. */
 const FAILURE_DETECTION_MS: Millis = 15_000

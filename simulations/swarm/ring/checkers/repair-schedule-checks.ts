@@ -2,19 +2,19 @@
  * Checks that an agent's own schedule repairs rows as soon as `docs/repair.md` says. One replica of
  * each range is made to miss a write that no node knows of, and only the disks show when it arrives.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { getTokenRing } from '../../../../src/cluster/plan/layout.js'
-import type { RingRecord } from '../../../../src/cluster/record/record.js'
-import { encodeRowVersion } from '../../../../src/features/kv/core/version.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import { getPlacement } from '../../../../src/ring/placement.js'
-import { injectFault } from '../../../engine/fault.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import { findKeyPerRange } from '../drills/probes.js'
-import type { RingCluster } from '../ring-cluster.js'
-import { findDataAgent } from '../simulated-parts/data-agent.js'
-import { locateRow } from './data-loss.js'
-import { computeWaitBounds } from './wait-bounds.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { getTokenRing } from '../../../../src/cluster/plan/layout.ts'
+import type { RingRecord } from '../../../../src/cluster/record/record.ts'
+import { encodeRowVersion } from '../../../../src/features/kv/core/version.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import { getPlacement } from '../../../../src/ring/placement.ts'
+import { injectFault } from '../../../engine/fault.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import { findKeyPerRange } from '../drills/probes.ts'
+import type { RingCluster } from '../ring-cluster.ts'
+import { findDataAgent } from '../simulated-parts/data-agent.ts'
+import { locateRow } from './data-loss.ts'
+import { computeWaitBounds } from './wait-bounds.ts'
 
 /** The manual's figures: every twelve hours, in six minutes for 16 ranges, and within seconds of a start. */
 const ROUTINE_INTERVAL_MS: Millis = 12 * 3_600_000

@@ -2,8 +2,8 @@
  * Checks that no movement starts again and again while the dead stay dead. The recovery phase cannot
  * see such a loop, because its operator ends it by removing the dead nodes.
  */
-import { formatMoveLabel } from '../../../../src/cluster/plan/stages.js'
-import type { RingChecks } from './ring-checks.js'
+import { formatMoveLabel } from '../../../../src/cluster/plan/stages.ts'
+import type { RingChecks } from './ring-checks.ts'
 
 /** Once for the removals that were pending, and once for those that a policy requests later. */
 const MAX_ROLLBACKS = 2

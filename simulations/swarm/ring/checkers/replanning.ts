@@ -3,10 +3,10 @@
  * replanned from cloned inputs in reverse order. Simulated nodes cannot detect a difference
  * themselves, because they share a plan cache.
  */
-import { computePlan, type PlannerInputs } from '../../../../src/cluster/plan/plan.js'
-import type { RingMessage } from '../../../../src/cluster/changes/wire/message.js'
-import { digestHex } from '../../../../src/cluster/record/digest.js'
-import { encodeRecord, type EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
+import { computePlan, type PlannerInputs } from '../../../../src/cluster/plan/plan.ts'
+import type { RingMessage } from '../../../../src/cluster/changes/wire/message.ts'
+import { digestHex } from '../../../../src/cluster/record/digest.ts'
+import { encodeRecord, type EncodedRecord } from '../../../../src/cluster/record/record-codec.ts'
 
 export class PlanDeterminismCheck {
   /** A proposal is sent to several voters in a row, and needs only one check. */

@@ -2,20 +2,20 @@
  * Checks the rows on the replicas' disks: that missed writes are reported and delivered, that purge
  * watermarks are safe, and that repair loses nothing.
  */
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import type { RingRecord } from '../../../../src/cluster/record/record.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import { locateRow } from './data-loss.js'
-import { MissedWriteChecks, type RunningDisks } from './missed-write-checks.js'
-import type { IsLost } from './operation-history.js'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { RingRecord } from '../../../../src/cluster/record/record.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import { locateRow } from './data-loss.ts'
+import { MissedWriteChecks, type RunningDisks } from './missed-write-checks.ts'
+import type { IsLost } from './operation-history.ts'
 import {
   findRowsAtFormerReplicas,
   findUnrepairedRows,
   findWatermarkViolations,
-} from './replica-convergence.js'
-import type { RingCheckContext } from './ring-check-context.js'
-import type { RowStore } from '../simulated-parts/row-store.js'
+} from './replica-convergence.ts'
+import type { RingCheckContext } from './ring-check-context.ts'
+import type { RowStore } from '../simulated-parts/row-store.ts'
 
 /** Rows with timestamps further in the future than this are not compared. */
 const FUTURE_TIMESTAMP_MS: Millis = 1_000_000

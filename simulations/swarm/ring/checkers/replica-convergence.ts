@@ -3,26 +3,26 @@
  * are two exceptions: rows with a far-future timestamp are not repaired until that time, and
  * tombstones of fenced rows are retained.
  */
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import { getOrCompute, memoize } from '../../../../src/base/cache.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import { getWatermarkTime } from '../../../../src/features/kv/core/store/write-rules.js'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { getOrCompute, memoize } from '../../../../src/base/cache.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { getWatermarkTime } from '../../../../src/features/kv/core/store/write-rules.ts'
 import {
   includesReplica,
   getReplicaPlan,
   type ReplicaPlan,
   type RowLocation,
-} from '../../../../src/cluster/plan/replica-plan.js'
+} from '../../../../src/cluster/plan/replica-plan.ts'
 import {
   compareVersions,
   hasGuardOrToken,
   isUnguardedTombstone,
   decodeVersionMillis,
-} from '../../../../src/features/kv/core/version.js'
-import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.js'
-import { majority } from './quorums.js'
-import type { RunningDisks } from './missed-write-checks.js'
-import type { PlacedRow, RowStore } from '../simulated-parts/row-store.js'
+} from '../../../../src/features/kv/core/version.ts'
+import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.ts'
+import { majority } from './quorums.ts'
+import type { RunningDisks } from './missed-write-checks.ts'
+import type { PlacedRow, RowStore } from '../simulated-parts/row-store.ts'
 
 /**
  * Checks the purge watermarks of replicas. For every version at or below its watermark that any

@@ -3,17 +3,17 @@
  * when operators repeat or revise it at another agent, and that a request survives the removal of
  * its agent. The order of requests comes from the simulator's clock, not from their timestamps.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { createVoterRollback } from '../../../../src/cluster/changes/requests/cancel-requests.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { createVoterRollback } from '../../../../src/cluster/changes/requests/cancel-requests.ts'
 import {
   formatChangeLabel,
   type ChangeRequest,
   type RingChange,
-} from '../../../../src/cluster/change-request.js'
-import { listMoveParts } from '../../../../src/cluster/record/batch.js'
-import { findBannedNode, type RingRecord } from '../../../../src/cluster/record/record.js'
-import type { Exemptions } from '../../../checkers/exemptions.js'
-import type { VirtualHost } from '../../../engine/host.js'
+} from '../../../../src/cluster/change-request.ts'
+import { listMoveParts } from '../../../../src/cluster/record/batch.ts'
+import { findBannedNode, type RingRecord } from '../../../../src/cluster/record/record.ts'
+import type { Exemptions } from '../../../checkers/exemptions.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
 
 interface Submission {
   readonly intent: ChangeRequest

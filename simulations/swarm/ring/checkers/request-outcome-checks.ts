@@ -3,16 +3,16 @@
  * join cancelled while queued stays cancelled, and a node joins with the settings of its last
  * start. A change that needs no dead node must be applied promptly, even if others are blocked.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { ChangeRequest } from '../../../../src/cluster/change-request.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { ChangeRequest } from '../../../../src/cluster/change-request.ts'
 import {
   findRingMember,
   getRingVoters,
   type RingRecord,
-} from '../../../../src/cluster/record/record.js'
-import { majority } from './quorums.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { RequestEndCode } from '../../../../src/cluster/changes/requests/request-texts.js'
+} from '../../../../src/cluster/record/record.ts'
+import { majority } from './quorums.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { RequestEndCode } from '../../../../src/cluster/changes/requests/request-texts.ts'
 
 /**
  * A value that an operator requested for a setting. `since` is when a quorum of voters became

@@ -2,13 +2,13 @@
  * Checks invariant I10: the ring changes only on request. Each change in a record carries the ID of
  * its request, which must be an operator's, or one that a node may make by itself.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { NO_AUTHOR, type ChangeRequest } from '../../../../src/cluster/change-request.js'
-import { parseClusterSettings } from '../../../../src/cluster/cluster-settings.js'
-import { listMoveParts } from '../../../../src/cluster/record/batch.js'
-import { findRingMember, type RingRecord } from '../../../../src/cluster/record/record.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import type { VirtualHost } from '../../../engine/host.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { NO_AUTHOR, type ChangeRequest } from '../../../../src/cluster/change-request.ts'
+import { parseClusterSettings } from '../../../../src/cluster/cluster-settings.ts'
+import { listMoveParts } from '../../../../src/cluster/record/batch.ts'
+import { findRingMember, type RingRecord } from '../../../../src/cluster/record/record.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
 
 /** Nodes may notice the same failure or record this far apart. */
 const MAX_OBSERVATION_SKEW_MS: Millis = 60_000

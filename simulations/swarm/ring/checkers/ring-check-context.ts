@@ -1,12 +1,12 @@
 /** The state of a ring-change run that its checks share, and the way to report a violation. */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { RingRecord } from '../../../../src/cluster/record/record.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import type { Exemptions } from '../../../checkers/exemptions.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { ClientHistory } from './history.js'
-import type { RingCheckName, RingCounts } from '../ring-counts.js'
-import type { RowStore } from '../simulated-parts/row-store.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { RingRecord } from '../../../../src/cluster/record/record.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import type { Exemptions } from '../../../checkers/exemptions.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { ClientHistory } from './history.ts'
+import type { RingCheckName, RingCounts } from '../ring-counts.ts'
+import type { RowStore } from '../simulated-parts/row-store.ts'
 
 export interface RingCheckContext {
   readonly hosts: () => readonly VirtualHost[]

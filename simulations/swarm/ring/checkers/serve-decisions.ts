@@ -2,15 +2,15 @@
  * Decides whether a replica would serve a request, using the production rules. Results are cached,
  * because the checks query them often and they depend only on the replica's immutable ring records.
  */
-import { assertDefined } from '../../../../src/base/assert.js'
-import { getOrCompute } from '../../../../src/base/cache.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { getOrCompute } from '../../../../src/base/cache.ts'
 import {
   hasPlanChangedSince,
   checkEpochFence,
-} from '../../../../src/features/kv/core/requests/epoch-fence.js'
-import { decodeRowLocation } from '../../../../src/features/kv/core/row.js'
-import type { RingRecord } from '../../../../src/cluster/record/record.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
+} from '../../../../src/features/kv/core/requests/epoch-fence.ts'
+import { decodeRowLocation } from '../../../../src/features/kv/core/row.ts'
+import type { RingRecord } from '../../../../src/cluster/record/record.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
 
 type RecordHistory = readonly RingRecord[]
 type RequestKind = 'read' | 'write'

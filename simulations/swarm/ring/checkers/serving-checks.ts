@@ -2,25 +2,25 @@
  * Tracks the epoch under which each replica serves requests, and checks what depends on it: that
  * read and write quorums overlap (I2, I3), and that no range is deleted too early (I6).
  */
-import { assertDefined } from '../../../../src/base/assert.js'
-import type { Entry } from '../../../../src/base/storage.js'
-import { getReplicaPlan, includesReplica } from '../../../../src/cluster/plan/replica-plan.js'
-import type { RingRecord } from '../../../../src/cluster/record/record.js'
-import type { ObsoleteRange } from '../../../../src/cluster/ring-event.js'
-import { decodeRowLocation } from '../../../../src/features/kv/core/row.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import type { VirtualHost } from '../../../engine/host.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import type { Entry } from '../../../../src/base/storage.ts'
+import { getReplicaPlan, includesReplica } from '../../../../src/cluster/plan/replica-plan.ts'
+import type { RingRecord } from '../../../../src/cluster/record/record.ts'
+import type { ObsoleteRange } from '../../../../src/cluster/ring-event.ts'
+import { decodeRowLocation } from '../../../../src/features/kv/core/row.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
 import {
   createLossPredicate,
   findAbandonedReplicas,
   findReplicasSkippedByRollback,
-} from './data-loss.js'
-import { findDataAgent } from '../simulated-parts/data-agent.js'
-import type { IsLost } from './operation-history.js'
-import { QuorumOverlapCheck, type ReplicaStates } from './overlap.js'
-import { decodeClientKey } from './replica-convergence.js'
-import type { RingCheckContext } from './ring-check-context.js'
-import { ServeDecisionCache } from './serve-decisions.js'
+} from './data-loss.ts'
+import { findDataAgent } from '../simulated-parts/data-agent.ts'
+import type { IsLost } from './operation-history.ts'
+import { QuorumOverlapCheck, type ReplicaStates } from './overlap.ts'
+import { decodeClientKey } from './replica-convergence.ts'
+import type { RingCheckContext } from './ring-check-context.ts'
+import { ServeDecisionCache } from './serve-decisions.ts'
 
 export class ServingChecks implements ReplicaStates {
   private readonly context: RingCheckContext

@@ -2,21 +2,21 @@
  * Checks what agents report about external stores: that all replicas of a range are equal, and that
  * a store is up to date.
  */
-import { assertDefined } from '../../../../src/base/assert.js'
-import { getOrCompute } from '../../../../src/base/cache.js'
-import { getWatermarkTime } from '../../../../src/features/kv/core/store/write-rules.js'
-import { getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.js'
-import { decodeRowLocation } from '../../../../src/features/kv/core/row.js'
-import type { Entry } from '../../../../src/base/storage.js'
-import type { RingRecord } from '../../../../src/cluster/record/record.js'
-import type { RepairSegment } from '../../../../src/features/kv/core/repair/segment.js'
-import type { RepairRoundRequest } from '../../../../src/features/kv/core/repair/repair-messages.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import { formatRange, rangeContains } from '../../../../src/ring/range.js'
-import { decodeClientKey } from './replica-convergence.js'
-import type { IsLost } from './operation-history.js'
-import type { RingCount } from '../ring-counts.js'
-import type { RowStore } from '../simulated-parts/row-store.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { getOrCompute } from '../../../../src/base/cache.ts'
+import { getWatermarkTime } from '../../../../src/features/kv/core/store/write-rules.ts'
+import { getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.ts'
+import { decodeRowLocation } from '../../../../src/features/kv/core/row.ts'
+import type { Entry } from '../../../../src/base/storage.ts'
+import type { RingRecord } from '../../../../src/cluster/record/record.ts'
+import type { RepairSegment } from '../../../../src/features/kv/core/repair/segment.ts'
+import type { RepairRoundRequest } from '../../../../src/features/kv/core/repair/repair-messages.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import { formatRange, rangeContains } from '../../../../src/ring/range.ts'
+import { decodeClientKey } from './replica-convergence.ts'
+import type { IsLost } from './operation-history.ts'
+import type { RingCount } from '../ring-counts.ts'
+import type { RowStore } from '../simulated-parts/row-store.ts'
 
 interface StoreGroundTruth {
   /** The latest writes that a majority acknowledged. */

@@ -3,19 +3,19 @@
  * new replica must have every row that all old ones have held unchanged since it began. Quorum reads
  * do not show this, because the replicas that stay can answer them.
  */
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import { getMovePlacements } from '../../../../src/cluster/plan/affected-ranges.js'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { getMovePlacements } from '../../../../src/cluster/plan/affected-ranges.ts'
 import {
   getKeyspaceLabel,
   getNodeName,
   type Move,
   type RingRecord,
-} from '../../../../src/cluster/record/record.js'
-import { isTombstoneVersion } from '../../../../src/features/kv/core/version.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import type { PlacedRow } from '../simulated-parts/row-store.js'
-import { decodeClientKey } from './replica-convergence.js'
-import type { RingCheckContext } from './ring-check-context.js'
+} from '../../../../src/cluster/record/record.ts'
+import { isTombstoneVersion } from '../../../../src/features/kv/core/version.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import type { PlacedRow } from '../simulated-parts/row-store.ts'
+import { decodeClientKey } from './replica-convergence.ts'
+import type { RingCheckContext } from './ring-check-context.ts'
 
 /** A row, with its replicas before and after a movement. */
 interface MovedRow {

@@ -2,16 +2,16 @@
 import {
   computeMoveTransfers,
   getMovePlacements,
-} from '../../../../src/cluster/plan/affected-ranges.js'
-import { getTokenRing } from '../../../../src/cluster/plan/layout.js'
+} from '../../../../src/cluster/plan/affected-ranges.ts'
+import { getTokenRing } from '../../../../src/cluster/plan/layout.ts'
 import {
   getKeyspaceLabel,
   type Move,
   type RingRecord,
-} from '../../../../src/cluster/record/record.js'
-import { Placement } from '../../../../src/ring/placement.js'
-import type { Token } from '../../../../src/ring/token.js'
-import { diffPlacements } from '../../../../src/ring/transfer.js'
+} from '../../../../src/cluster/record/record.ts'
+import { Placement } from '../../../../src/ring/placement.ts'
+import type { Token } from '../../../../src/ring/token.ts'
+import { diffPlacements } from '../../../../src/ring/transfer.ts'
 
 export function findSuccessorViolations(before: RingRecord, after: RingRecord): string[] {
   const banned = new Set(after.banned.map(({ hostId }) => hostId))

@@ -2,13 +2,13 @@
  * Checks that no record costs the ring voters their live majority through deaths that were known
  * when it was proposed. Every other check excuses a ring without a quorum, whatever has cost it.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { digestHex, type RecordDigest } from '../../../../src/cluster/record/digest.js'
-import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
-import { getRingVoters, type RingRecord } from '../../../../src/cluster/record/record.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import { majority } from './quorums.js'
-import type { RingCheckContext } from './ring-check-context.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { digestHex, type RecordDigest } from '../../../../src/cluster/record/digest.ts'
+import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.ts'
+import { getRingVoters, type RingRecord } from '../../../../src/cluster/record/record.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import { majority } from './quorums.ts'
+import type { RingCheckContext } from './ring-check-context.ts'
 
 /** A death is known once a majority of the voters has shown the node as down for this long. */
 const KNOWN_AFTER_MS: Millis = 15_000

@@ -3,8 +3,8 @@
  * guarantee: for example ballots on an undecidable record, or rows that are requested, scanned or
  * streamed repeatedly.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { VirtualHost } from '../../../engine/host.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
 
 /** A per-node limit within a time window. */
 interface Budget {

@@ -2,10 +2,10 @@
  * The lock of a removal episode. Checks that the loss and removal of a datacenter give it no second
  * holder, and do not lower its fencing token.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { World } from '../../../engine/world.js'
-import type { LostSide } from './lost-side.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { World } from '../../../engine/world.ts'
+import type { LostSide } from './lost-side.ts'
 
 /** Covers the lease grace period after a reset of the lock state. */
 const LOCK_TIMEOUT_MS: Millis = 90_000

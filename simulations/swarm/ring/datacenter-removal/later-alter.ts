@@ -2,16 +2,16 @@
  * An operator alters a keyspace while a datacenter is being removed. The removal is the earlier
  * command, so it must neither undo that change nor supersede its request.
  */
-import type { Random } from '../../../../src/base/random.js'
-import type { NodeEvent } from '../../../../src/node/node.js'
-import type { RingRecord } from '../../../../src/cluster/record/record.js'
+import type { Random } from '../../../../src/base/random.ts'
+import type { NodeEvent } from '../../../../src/node/node.ts'
+import type { RingRecord } from '../../../../src/cluster/record/record.ts'
 import {
   formatReplicationOption,
   listReplicationFactors,
   networkTopologyStrategy,
-} from '../../../../src/ring/replication.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { World } from '../../../engine/world.js'
+} from '../../../../src/ring/replication.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { World } from '../../../engine/world.ts'
 
 export class LaterAlter {
   /** Undefined until the operator has sent the request. */

@@ -2,15 +2,15 @@
  * The nodes of a lost datacenter, which are cut off and later return. Clients then send them writes
  * and ask them for a lock. Once they can reach a ring that has removed them, they must soon stop.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { findBannedNode } from '../../../../src/cluster/record/record.js'
-import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
-import type { Exemptions } from '../../../checkers/exemptions.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { World } from '../../../engine/world.js'
-import { findDataAgent } from '../simulated-parts/data-agent.js'
-import { KEYSPACE } from '../keyspace.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { findBannedNode } from '../../../../src/cluster/record/record.ts'
+import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.ts'
+import type { Exemptions } from '../../../checkers/exemptions.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { World } from '../../../engine/world.ts'
+import { findDataAgent } from '../simulated-parts/data-agent.ts'
+import { KEYSPACE } from '../keyspace.ts'
 
 /** A node that starts contacts the voters at once. */
 const RESTARTED_NOTICE_MS: Millis = 5000

@@ -4,37 +4,37 @@
  * that crashes half way, a cancellation, a later alter, and a lost side that keeps running and returns. Its checks
  * add to those that already observe the world.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { RingChange } from '../../../../src/cluster/change-request.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { RingChange } from '../../../../src/cluster/change-request.ts'
 import {
   planDatacenterRemoval,
   type DatacenterRemovalRequest,
-} from '../../../../src/cluster/changes/recovery/datacenter-removal.js'
-import { previewDatacenterRemoval } from '../../../../src/cluster/changes/recovery/datacenter-removal-preview.js'
-import { ringKeys } from '../../../../src/cluster/changes/wire/durable-ring.js'
+} from '../../../../src/cluster/changes/recovery/datacenter-removal.ts'
+import { previewDatacenterRemoval } from '../../../../src/cluster/changes/recovery/datacenter-removal-preview.ts'
+import { ringKeys } from '../../../../src/cluster/changes/wire/durable-ring.ts'
 import {
   findBannedNode,
   findRingMember,
   type RingRecord,
-} from '../../../../src/cluster/record/record.js'
+} from '../../../../src/cluster/record/record.ts'
 import {
   listReplicationFactors,
   networkTopologyStrategy,
-} from '../../../../src/ring/replication.js'
-import { Exemptions } from '../../../checkers/exemptions.js'
-import { injectFault } from '../../../engine/fault.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { World } from '../../../engine/world.js'
-import { CLAIMS, EpisodeLock } from './episode-lock.js'
-import { LaterAlter } from './later-alter.js'
-import { LostSide, RUNNING_NOTICE_MS } from './lost-side.js'
+} from '../../../../src/ring/replication.ts'
+import { Exemptions } from '../../../checkers/exemptions.ts'
+import { injectFault } from '../../../engine/fault.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { World } from '../../../engine/world.ts'
+import { CLAIMS, EpisodeLock } from './episode-lock.ts'
+import { LaterAlter } from './later-alter.ts'
+import { LostSide, RUNNING_NOTICE_MS } from './lost-side.ts'
 import {
   findDeviations,
   findLostReplicas,
   findUnannouncedLosses,
   type DryRun,
-} from './removal-outcome.js'
+} from './removal-outcome.ts'
 
 export interface EpisodeResult {
   /** `recovered` if the datacenter took the ring quorum with it; `kept` if it returned in time. */

@@ -1,14 +1,14 @@
 /** Compares the ring after a datacenter removal with what the operator's dry run said. */
-import type { DatacenterRemovalPreview } from '../../../../src/cluster/changes/recovery/datacenter-removal-preview.js'
+import type { DatacenterRemovalPreview } from '../../../../src/cluster/changes/recovery/datacenter-removal-preview.ts'
 import {
   findBannedNode,
   findRingMember,
   type RingRecord,
-} from '../../../../src/cluster/record/record.js'
+} from '../../../../src/cluster/record/record.ts'
 import {
   formatReplicationOption,
   listReplicationFactors,
-} from '../../../../src/ring/replication.js'
+} from '../../../../src/ring/replication.ts'
 
 /** A dry run, with the ring that it was made for. */
 export interface DryRun {

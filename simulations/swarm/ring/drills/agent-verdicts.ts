@@ -1,16 +1,16 @@
 /** Asks a simulated agent for its verdicts, with the arguments that the API passes. */
-import type { StopMode } from '../../../../src/agent/api/sources.js'
-import { assertDefined, at } from '../../../../src/base/assert.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import { listBlockedLinks } from '../../../../src/reports/blocked-links.js'
-import type { Finding } from '../../../../src/reports/finding.js'
-import { createRepairStatus, type RepairStatus } from '../../../../src/reports/repair-status.js'
-import { computeFailureTolerance, findStopObjections } from '../../../../src/reports/stop-safety.js'
-import { diagnose } from '../../../../src/features/doctor/core/doctor.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { World } from '../../../engine/world.js'
-import { findDataAgent, getRecentObservations } from '../simulated-parts/data-agent.js'
-import type { RingCluster } from '../ring-cluster.js'
+import type { StopMode } from '../../../../src/agent/api/sources.ts'
+import { assertDefined, at } from '../../../../src/base/assert.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { listBlockedLinks } from '../../../../src/reports/blocked-links.ts'
+import type { Finding } from '../../../../src/reports/finding.ts'
+import { createRepairStatus, type RepairStatus } from '../../../../src/reports/repair-status.ts'
+import { computeFailureTolerance, findStopObjections } from '../../../../src/reports/stop-safety.ts'
+import { diagnose } from '../../../../src/features/doctor/core/doctor.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { World } from '../../../engine/world.ts'
+import { findDataAgent, getRecentObservations } from '../simulated-parts/data-agent.ts'
+import type { RingCluster } from '../ring-cluster.ts'
 
 /**
  * A verdict must be true this long after the last fault. That covers the detection of the fault,

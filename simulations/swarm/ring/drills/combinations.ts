@@ -2,11 +2,11 @@
  * The kinds and states of nodes, the operations, and which pairs of the two a run has reached. A
  * feature is usually written with only the default node in mind, so its faults hide in these pairs.
  */
-import { listMoveParts } from '../../../../src/cluster/record/batch.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Move } from '../../../../src/cluster/record/record.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { RingCheckContext } from '../checkers/ring-check-context.js'
+import { listMoveParts } from '../../../../src/cluster/record/batch.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Move } from '../../../../src/cluster/record/record.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { RingCheckContext } from '../checkers/ring-check-context.ts'
 
 /** States in which a running node cannot serve all requests for its rows. */
 export const REPLICA_FAULTS = [

@@ -1,22 +1,22 @@
 /** Acts on the doctor's verdicts: how many ranges are unavailable, and that nothing is wrong. */
-import { at } from '../../../../src/base/assert.js'
-import { ringKeys } from '../../../../src/cluster/changes/wire/durable-ring.js'
-import { getMovePlacements } from '../../../../src/cluster/plan/affected-ranges.js'
-import { getTokenRing } from '../../../../src/cluster/plan/layout.js'
+import { at } from '../../../../src/base/assert.ts'
+import { ringKeys } from '../../../../src/cluster/changes/wire/durable-ring.ts'
+import { getMovePlacements } from '../../../../src/cluster/plan/affected-ranges.ts'
+import { getTokenRing } from '../../../../src/cluster/plan/layout.ts'
 import {
   getNodeName,
   getRingVoters,
   type RingRecord,
-} from '../../../../src/cluster/record/record.js'
-import type { Finding } from '../../../../src/reports/finding.js'
-import type { Member } from '../../../../src/ring/member.js'
-import { getPlacement } from '../../../../src/ring/placement.js'
-import { majority } from '../checkers/quorums.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import { LAYOUT_CODES } from '../simulated-parts/advice-follower.js'
-import type { RingCluster } from '../ring-cluster.js'
-import { getFindings } from './agent-verdicts.js'
-import { describeRequest, findKeyPerRange, listRequests, type Probes } from './probes.js'
+} from '../../../../src/cluster/record/record.ts'
+import type { Finding } from '../../../../src/reports/finding.ts'
+import type { Member } from '../../../../src/ring/member.ts'
+import { getPlacement } from '../../../../src/ring/placement.ts'
+import { majority } from '../checkers/quorums.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import { LAYOUT_CODES } from '../simulated-parts/advice-follower.ts'
+import type { RingCluster } from '../ring-cluster.ts'
+import { getFindings } from './agent-verdicts.ts'
+import { describeRequest, findKeyPerRange, listRequests, type Probes } from './probes.ts'
 
 /** These findings say nothing about what works, so they count as none. */
 const HARMLESS_CODES = new Set([...LAYOUT_CODES, 'ring.uneven', 'data.uneven', 'clock.differs'])

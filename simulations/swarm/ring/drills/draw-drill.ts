@@ -2,14 +2,14 @@
  * Draws the scenarios that consist of a drill. Replica faults and movements are paired in rotation,
  * so that the first 200 seeds reach every pair. Everything else is random.
  */
-import { at } from '../../../../src/base/assert.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import { Random } from '../../../../src/base/random.js'
-import { DEFAULT_TOKENS } from '../../../../src/ring/weight.js'
-import type { PlannedNode } from '../../../engine/scenario.js'
-import type { RingAction, RingScenario } from '../ring-scenario.js'
-import { losesRows, MOVEMENTS, type ReplicaFault } from './combinations.js'
-import { LINK_EPISODES, type Drill, type DrillEpisode, type DrillRound } from './drill-plan.js'
+import { at } from '../../../../src/base/assert.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { Random } from '../../../../src/base/random.ts'
+import { DEFAULT_TOKENS } from '../../../../src/ring/weight.ts'
+import type { PlannedNode } from '../../../engine/scenario.ts'
+import type { RingAction, RingScenario } from '../ring-scenario.ts'
+import { losesRows, MOVEMENTS, type ReplicaFault } from './combinations.ts'
+import { LINK_EPISODES, type Drill, type DrillEpisode, type DrillRound } from './drill-plan.ts'
 
 const SEEDS_PER_DRILL = 8
 /** The faults of a drill's two rounds. */

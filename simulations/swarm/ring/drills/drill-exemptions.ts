@@ -1,11 +1,11 @@
 /** The documented limits that a drill can meet. Each function returns its exemption, if that applies. */
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import type { RingRecord } from '../../../../src/cluster/record/record.js'
-import { decodeRowVersion, decodeVersionMillis } from '../../../../src/features/kv/core/version.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import type { RowStore } from '../simulated-parts/row-store.js'
-import { GOSSIP_SPREAD_MS } from './agent-verdicts.js'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { RingRecord } from '../../../../src/cluster/record/record.ts'
+import { decodeRowVersion, decodeVersionMillis } from '../../../../src/features/kv/core/version.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import type { RowStore } from '../simulated-parts/row-store.ts'
+import { GOSSIP_SPREAD_MS } from './agent-verdicts.ts'
 
 /** Only regular repair delivers such a write, and no report names the replica until then. */
 export const HINTS_LEFT_EXEMPTION = 'a missed write is unreported once its coordinator has left'

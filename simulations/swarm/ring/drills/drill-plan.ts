@@ -1,6 +1,6 @@
 /** Describes a drill as plain data, as part of a scenario. */
-import type { Move } from '../../../../src/cluster/record/record.js'
-import type { ReplicaFault } from './combinations.js'
+import type { Move } from '../../../../src/cluster/record/record.ts'
+import type { ReplicaFault } from './combinations.ts'
 
 export interface Drill {
   /** Whether all nodes are ephemeral. They then have no rows. */

@@ -1,13 +1,13 @@
 /** Situations in which acknowledged writes, or all knowledge of who lacks them, are out of reach. */
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import { performAction } from '../ring-scenario.js'
-import { GOSSIP_SPREAD_MS } from './agent-verdicts.js'
-import type { DrillEpisode } from './drill-plan.js'
-import { checkDeadConnections, checkLastingBlock, checkPacketLimit } from './link-episodes.js'
-import { findKeyPerRange, type EpisodeSite } from './probes.js'
-import { RECORD_MISSES_MS, RESTART_TIMEOUT_MS } from './replica-faults.js'
-import { checkRepairStatus, checkSnapshotAt } from './row-checks.js'
+import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import { performAction } from '../ring-scenario.ts'
+import { GOSSIP_SPREAD_MS } from './agent-verdicts.ts'
+import type { DrillEpisode } from './drill-plan.ts'
+import { checkDeadConnections, checkLastingBlock, checkPacketLimit } from './link-episodes.ts'
+import { findKeyPerRange, type EpisodeSite } from './probes.ts'
+import { RECORD_MISSES_MS, RESTART_TIMEOUT_MS } from './replica-faults.ts'
+import { checkRepairStatus, checkSnapshotAt } from './row-checks.ts'
 
 /** Each starts in a healthy ring, and restarts the nodes that it has stopped. */
 export const EPISODES: Readonly<Record<DrillEpisode, (site: EpisodeSite) => Promise<void>>> = {

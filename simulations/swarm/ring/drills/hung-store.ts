@@ -1,12 +1,12 @@
 /** Lets the store of one replica hang, built-in or external, while its agent keeps running. */
-import { Random } from '../../../../src/base/random.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { RingCluster } from '../ring-cluster.js'
-import { GOSSIP_SPREAD_MS, getFindings } from './agent-verdicts.js'
-import { checkDoctor } from './doctor-checks.js'
-import type { Probes } from './probes.js'
-import { RESTART_TIMEOUT_MS } from './replica-faults.js'
-import { checkSafeStops, listSafeToStop } from './stop-checks.js'
+import { Random } from '../../../../src/base/random.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { RingCluster } from '../ring-cluster.ts'
+import { GOSSIP_SPREAD_MS, getFindings } from './agent-verdicts.ts'
+import { checkDoctor } from './doctor-checks.ts'
+import type { Probes } from './probes.ts'
+import { RESTART_TIMEOUT_MS } from './replica-faults.ts'
+import { checkSafeStops, listSafeToStop } from './stop-checks.ts'
 
 /** Every drill with external stores has a hang, and one in this many of the others. */
 const BUILT_IN_STORE_ONE_IN = 3

@@ -1,11 +1,11 @@
 /** Faults of links that gossip does not notice. Each episode acts on the stops that are approved. */
-import type { Millis } from '../../../../src/base/machine.js'
-import { findMetadataValue, FINDINGS_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { RingCluster } from '../ring-cluster.js'
-import { GOSSIP_SPREAD_MS, listReportedLinks } from './agent-verdicts.js'
-import { findKeyPerRange, type EpisodeSite, type RowRequest } from './probes.js'
-import { checkSafeStops, listSafeToStop } from './stop-checks.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { findMetadataValue, FINDINGS_METADATA_KEY } from '../../../../src/base/metadata-keys.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { RingCluster } from '../ring-cluster.ts'
+import { GOSSIP_SPREAD_MS, listReportedLinks } from './agent-verdicts.ts'
+import { findKeyPerRange, type EpisodeSite, type RowRequest } from './probes.ts'
+import { checkSafeStops, listSafeToStop } from './stop-checks.ts'
 
 /** That of WireGuard. */
 const PACKET_LIMIT_BYTES = 1420

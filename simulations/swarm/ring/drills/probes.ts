@@ -1,13 +1,13 @@
 /** Finds out what works in a cluster by trying it, as its clients and its operator would. */
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import { getTokenRing } from '../../../../src/cluster/plan/layout.js'
-import type { RingRecord } from '../../../../src/cluster/record/record.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import { CLIENT_TIMEOUT_MS, type OperationKind } from '../simulated-parts/clients.js'
-import { acquireLock } from '../checkers/failover-check.js'
-import type { RingCluster } from '../ring-cluster.js'
+import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import { getTokenRing } from '../../../../src/cluster/plan/layout.ts'
+import type { RingRecord } from '../../../../src/cluster/record/record.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import { CLIENT_TIMEOUT_MS, type OperationKind } from '../simulated-parts/clients.ts'
+import { acquireLock } from '../checkers/failover-check.ts'
+import type { RingCluster } from '../ring-cluster.ts'
 
 /** The time for a lock or a change of a setting, which may need several ballots. */
 const CONSENSUS_TIMEOUT_MS: Millis = 10_000

@@ -1,16 +1,16 @@
 /** Puts a replica into one of the states of `REPLICA_FAULTS`, and holds it there. */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import { includesReplica } from '../../../../src/cluster/plan/replica-plan.js'
-import { getRingVoters, type RingRecord } from '../../../../src/cluster/record/record.js'
-import { WatermarkMap } from '../../../../src/features/kv/core/store/repair-watermarks.js'
-import { majority } from '../checkers/quorums.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import { locateRow } from '../checkers/data-loss.js'
-import { findDataAgent } from '../simulated-parts/data-agent.js'
-import type { RingCluster } from '../ring-cluster.js'
-import type { ReplicaFault } from './combinations.js'
-import { findKeyPerRange, type Probes } from './probes.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import { includesReplica } from '../../../../src/cluster/plan/replica-plan.ts'
+import { getRingVoters, type RingRecord } from '../../../../src/cluster/record/record.ts'
+import { WatermarkMap } from '../../../../src/features/kv/core/store/repair-watermarks.ts'
+import { majority } from '../checkers/quorums.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import { locateRow } from '../checkers/data-loss.ts'
+import { findDataAgent } from '../simulated-parts/data-agent.ts'
+import type { RingCluster } from '../ring-cluster.ts'
+import type { ReplicaFault } from './combinations.ts'
+import { findKeyPerRange, type Probes } from './probes.ts'
 
 /** More than a drill lasts, and less than the hour beyond which repair treats a timestamp as wrong. */
 const CLOCKS_AHEAD_MS: Millis = 600_000

@@ -1,14 +1,14 @@
 /** Acts on the verdicts about rows: repaired, no missed writes, and a complete snapshot. */
-import type { Millis } from '../../../../src/base/machine.js'
-import { decodeVersionMillis } from '../../../../src/features/kv/core/version.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import { findDataAgent } from '../simulated-parts/data-agent.js'
-import { listLackingReplicas } from '../checkers/lost-log-checks.js'
-import { findLastStart, listMissingWrites } from '../checkers/point-in-time.js'
-import type { RingCluster } from '../ring-cluster.js'
-import { getRepairStatus } from './agent-verdicts.js'
-import { findFutureRowExemption } from './drill-exemptions.js'
-import { LOST_KEY_PREFIX } from './replica-faults.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { decodeVersionMillis } from '../../../../src/features/kv/core/version.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import { findDataAgent } from '../simulated-parts/data-agent.ts'
+import { listLackingReplicas } from '../checkers/lost-log-checks.ts'
+import { findLastStart, listMissingWrites } from '../checkers/point-in-time.ts'
+import type { RingCluster } from '../ring-cluster.ts'
+import { getRepairStatus } from './agent-verdicts.ts'
+import { findFutureRowExemption } from './drill-exemptions.ts'
+import { LOST_KEY_PREFIX } from './replica-faults.ts'
 
 /** A snapshot that takes longer is checked whenever it ends. */
 const SNAPSHOT_WAIT_MS: Millis = 5000

@@ -3,30 +3,30 @@
  * ring change, or quorum request for a writable row fails for lack of the stopped nodes. Only what
  * clients see decides: what worked before, what fails without the nodes, and what works once they are back.
  */
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import { getTokenRing } from '../../../../src/cluster/plan/layout.js'
-import { getRingVoters, type RingRecord } from '../../../../src/cluster/record/record.js'
-import { getPlacement } from '../../../../src/ring/placement.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import { locateRow } from '../checkers/data-loss.js'
-import { majority } from '../checkers/quorums.js'
-import type { RingCluster } from '../ring-cluster.js'
+import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import { getTokenRing } from '../../../../src/cluster/plan/layout.ts'
+import { getRingVoters, type RingRecord } from '../../../../src/cluster/record/record.ts'
+import { getPlacement } from '../../../../src/ring/placement.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import { locateRow } from '../checkers/data-loss.ts'
+import { majority } from '../checkers/quorums.ts'
+import type { RingCluster } from '../ring-cluster.ts'
 import {
   GOSSIP_SPREAD_MS,
   getMayFail,
   requestSafeStops,
   seemsSafeToStop,
-} from './agent-verdicts.js'
+} from './agent-verdicts.ts'
 import {
   describeRequest,
   findKeyPerRange,
   listRequests,
   type Probes,
   type RowRequest,
-} from './probes.js'
-import { RESTART_TIMEOUT_MS } from './replica-faults.js'
+} from './probes.ts'
+import { RESTART_TIMEOUT_MS } from './replica-faults.ts'
 
 /** Stop safety promises nothing at TWO and ALL, which ask for more than a quorum. */
 const LEVELS: readonly ConsistencyLevel[] = ['QUORUM', 'LOCAL_QUORUM', 'EACH_QUORUM']

@@ -1,9 +1,9 @@
 /** Blocks the port of one external store, which still reaches its agent, its disk and its peers. */
-import { Random } from '../../../../src/base/random.js'
-import type { RingCluster } from '../ring-cluster.js'
-import { GOSSIP_SPREAD_MS } from './agent-verdicts.js'
-import { findKeyPerRange, listRequests, type Probes } from './probes.js'
-import { checkSafeStops, checkStopSafety, listSafeToStop } from './stop-checks.js'
+import { Random } from '../../../../src/base/random.ts'
+import type { RingCluster } from '../ring-cluster.ts'
+import { GOSSIP_SPREAD_MS } from './agent-verdicts.ts'
+import { findKeyPerRange, listRequests, type Probes } from './probes.ts'
+import { checkSafeStops, checkStopSafety, listSafeToStop } from './stop-checks.ts'
 
 /** Lets the writes of one other store meet the fault, and then acts on approved stops and `mayFail`. */
 export async function checkUnreachableStore(cluster: RingCluster, probes: Probes): Promise<void> {

@@ -3,9 +3,9 @@
  * the dead node must still complete. With replication factor 2, the rows stored only on these two
  * nodes have no quorum.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import { placeInOneRack, type RingScenario } from '../ring-scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import { placeInOneRack, type RingScenario } from '../ring-scenario.ts'
 
 const ONE_IN_SCENARIOS = 48
 const KEY_COUNT = 120

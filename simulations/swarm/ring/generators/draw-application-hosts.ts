@@ -1,6 +1,6 @@
 /** Adds application hosts to the end of some runs. What precedes them stays the same. */
-import type { Random } from '../../../../src/base/random.js'
-import type { RingScenario } from '../ring-scenario.js'
+import type { Random } from '../../../../src/base/random.ts'
+import type { RingScenario } from '../ring-scenario.ts'
 
 export function withApplicationHosts(scenario: RingScenario, random: Random): RingScenario {
   const { drill, policies, nodes, initialSize, removesDatacenter } = scenario

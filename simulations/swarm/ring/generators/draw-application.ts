@@ -3,10 +3,10 @@
  * expire, and stay within the assumptions of the guarantees: no disk is rolled back, clocks run at
  * one rate, and no connection repeats a frame.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { RingAction, RingScenario, RingStep } from '../ring-scenario.js'
-import { drawDisturbance } from './draw-disturbances.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { RingAction, RingScenario, RingStep } from '../ring-scenario.ts'
+import { drawDisturbance } from './draw-disturbances.ts'
 
 const APPLICATION_ONE_IN = 9
 /** By then the instances have found each other, and own their shards. */

@@ -1,5 +1,5 @@
 /** Draws settings that keep a ring more even than the defaults do, and layouts in which that is hard. */
-import type { Random } from '../../../../src/base/random.js'
+import type { Random } from '../../../../src/base/random.ts'
 
 export interface TightBalance {
   readonly settings: Readonly<Record<string, string>>

@@ -2,13 +2,13 @@
  * Draws scenarios in which several nodes join in one movement, and several leave in another, while
  * clients write. Some of them crash or are cancelled, before or after their ranges are read.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { Random } from '../../../../src/base/random.js'
-import type { PlannedNode } from '../../../engine/scenario.js'
-import { drawDisturbance } from './draw-disturbances.js'
-import { withExternalStores } from './draw-external-stores.js'
-import { withRepair } from './draw-repair.js'
-import type { OperatorRequest, RingAction, RingScenario, RingStep } from '../ring-scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { Random } from '../../../../src/base/random.ts'
+import type { PlannedNode } from '../../../engine/scenario.ts'
+import { drawDisturbance } from './draw-disturbances.ts'
+import { withExternalStores } from './draw-external-stores.ts'
+import { withRepair } from './draw-repair.ts'
+import type { OperatorRequest, RingAction, RingScenario, RingStep } from '../ring-scenario.ts'
 
 /** One in this many seeds of the ring swarm draws such a scenario. */
 const SEEDS_PER_SCENARIO = 10

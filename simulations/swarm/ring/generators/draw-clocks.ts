@@ -2,8 +2,8 @@
  * Adds realistic clock skew to every scenario. One run in ten has no other faults, to expose bugs
  * that skew alone causes.
  */
-import type { Random } from '../../../../src/base/random.js'
-import { placeInOneRack, type RingScenario, type RingStep } from '../ring-scenario.js'
+import type { Random } from '../../../../src/base/random.ts'
+import { placeInOneRack, type RingScenario, type RingStep } from '../ring-scenario.ts'
 
 const MAX_SKEW_CHOICES_MS = [20, 20, 5000]
 const FAULT_FREE_SETTINGS = {

@@ -3,9 +3,9 @@
  * with old timestamps, range movements, and a stale disk. Each row is written rarely, because the
  * next write would mask an error.
  */
-import type { Random } from '../../../../src/base/random.js'
-import { drawDisturbance } from './draw-disturbances.js'
-import type { RingAction, RingScenario, RingStep } from '../ring-scenario.js'
+import type { Random } from '../../../../src/base/random.ts'
+import { drawDisturbance } from './draw-disturbances.ts'
+import type { RingAction, RingScenario, RingStep } from '../ring-scenario.ts'
 
 const STEP_KINDS = [
   'lag',

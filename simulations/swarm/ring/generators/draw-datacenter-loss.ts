@@ -2,10 +2,10 @@
  * Adds the failure of whole datacenters to scenarios that have several. A ring in two datacenters
  * also gets a tie-breaker, which may restart, lose its disk, be replaced or be decommissioned.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { PlannedNode } from '../../../engine/scenario.js'
-import type { RingAction, RingScenario, RingStep } from '../ring-scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { PlannedNode } from '../../../engine/scenario.ts'
+import type { RingAction, RingScenario, RingStep } from '../ring-scenario.ts'
 
 const TIE_BREAKER = 'tie1'
 const SPARE_TIE_BREAKER = 'tie2'

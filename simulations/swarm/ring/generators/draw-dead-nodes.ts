@@ -2,10 +2,10 @@
  * Draws scenarios in which crashed nodes stay dead, while the ring keeps its quorum. The network is
  * healthy, so whatever still waits at the end waits for a dead node or for another change.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { Random } from '../../../../src/base/random.js'
-import type { PlannedNode } from '../../../engine/scenario.js'
-import type { OperatorRequest, RingScenario, RingStep } from '../ring-scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { Random } from '../../../../src/base/random.ts'
+import type { PlannedNode } from '../../../engine/scenario.ts'
+import type { OperatorRequest, RingScenario, RingStep } from '../ring-scenario.ts'
 
 /** One in this many seeds of the ring swarm draws such a scenario. */
 const SEEDS_PER_SCENARIO = 16

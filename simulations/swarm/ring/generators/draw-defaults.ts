@@ -2,8 +2,8 @@
  * Makes most scenarios run with an agent's default settings, its schedule of repair included. The
  * others keep scaled settings, for what only those reach within a run.
  */
-import type { Random } from '../../../../src/base/random.js'
-import type { RingScenario } from '../ring-scenario.js'
+import type { Random } from '../../../../src/base/random.ts'
+import type { RingScenario } from '../ring-scenario.ts'
 
 /** The shares of the scenarios that could use the defaults, and do. */
 const SHARE = 0.95

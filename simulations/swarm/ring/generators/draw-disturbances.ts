@@ -2,9 +2,9 @@
  * Draws node and link faults for ring-change scenarios. Most affect only one or two nodes, because
  * a quorum protocol reveals its bugs when the remaining nodes keep making progress.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { Disturbance } from '../../../engine/disturbance.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { Disturbance } from '../../../engine/disturbance.ts'
 
 type NodeFault = 'stall' | 'slow' | 'clock jump' | 'slow disk'
 type LinkFault = 'partition' | 'cut' | 'lag' | 'duplicate' | 'lossy'

@@ -2,8 +2,8 @@
  * Draws scenarios with a single storage fault: an engine that rejects long keys, a hung or full
  * disk, or slow scans. Only operations that depend on the faulty storage may be affected.
  */
-import type { Random } from '../../../../src/base/random.js'
-import { placeInOneRack, type RingScenario, type RingStep } from '../ring-scenario.js'
+import type { Random } from '../../../../src/base/random.ts'
+import { placeInOneRack, type RingScenario, type RingStep } from '../ring-scenario.ts'
 
 const ONE_IN_SCENARIOS = 48
 /** The lowest key size limit that an engine may have. */

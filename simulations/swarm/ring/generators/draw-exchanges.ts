@@ -2,15 +2,15 @@
  * Draws scenarios in which hosts are exchanged while clients write. The procedure, the layout and the
  * incident take turns, so that one round of seeds has each layout and incident in both procedures.
  */
-import { at as getAt } from '../../../../src/base/assert.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import { Random } from '../../../../src/base/random.js'
-import type { PlannedNode } from '../../../engine/scenario.js'
-import { KEYSPACE } from '../keyspace.js'
-import type { RingAction, RingScenario, RingStep } from '../ring-scenario.js'
-import { drawBatchFault, drawBatchScenario, requestAtN1 } from './draw-batches.js'
-import { withExternalStores } from './draw-external-stores.js'
-import { withRepairFaults } from './draw-repair.js'
+import { at as getAt } from '../../../../src/base/assert.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { Random } from '../../../../src/base/random.ts'
+import type { PlannedNode } from '../../../engine/scenario.ts'
+import { KEYSPACE } from '../keyspace.ts'
+import type { RingAction, RingScenario, RingStep } from '../ring-scenario.ts'
+import { drawBatchFault, drawBatchScenario, requestAtN1 } from './draw-batches.ts'
+import { withExternalStores } from './draw-external-stores.ts'
+import { withRepairFaults } from './draw-repair.ts'
 
 /** `successor` is `decommission --to`. With `window`, joins and decommissions wait for `batchWindow`. */
 const PROCEDURES = ['successor', 'window'] as const

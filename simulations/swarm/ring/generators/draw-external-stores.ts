@@ -2,9 +2,9 @@
  * Switches a fraction of the scenarios to external stores. These have no corrupt or stale disks,
  * which an external store must handle itself. All their nodes run the same build.
  */
-import type { Random } from '../../../../src/base/random.js'
-import { hasRedundantReplicas } from './draw-row-faults.js'
-import type { RingScenario, RingStep } from '../ring-scenario.js'
+import type { Random } from '../../../../src/base/random.ts'
+import { hasRedundantReplicas } from './draw-row-faults.ts'
+import type { RingScenario, RingStep } from '../ring-scenario.ts'
 
 const ONE_IN_SCENARIOS = 6
 /** Some hangs are too short for the agent to report. */

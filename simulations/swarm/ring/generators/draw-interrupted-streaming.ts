@@ -3,8 +3,8 @@
  * soon as streaming starts. In other scenarios, an interrupted stream has few rows left, or other
  * replicas have them too.
  */
-import type { Random } from '../../../../src/base/random.js'
-import { placeInOneRack, type RingScenario } from '../ring-scenario.js'
+import type { Random } from '../../../../src/base/random.ts'
+import { placeInOneRack, type RingScenario } from '../ring-scenario.ts'
 
 const ONE_IN_SCENARIOS = 128
 const INITIAL_MEMBERS = 3

@@ -3,8 +3,8 @@
  * of two replicas much later than the other. A write timestamped just before a write barrier then
  * reaches the first replica after its comparison, and the second after the round has ended.
  */
-import type { Random } from '../../../../src/base/random.js'
-import { placeInOneRack, type RingScenario } from '../ring-scenario.js'
+import type { Random } from '../../../../src/base/random.ts'
+import { placeInOneRack, type RingScenario } from '../ring-scenario.ts'
 
 const ONE_IN_SCENARIOS = 64
 const INITIAL_MEMBERS = 3

@@ -2,9 +2,9 @@
  * Starts a run about an hour after an initial member died, when a ring policy is due to remove it.
  * The node returns at about that time with its old rows.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { RingScenario, RingStep } from '../ring-scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { RingScenario, RingStep } from '../ring-scenario.ts'
 
 /** Rare, because simulating an hour takes several seconds. */
 const ONE_IN_SCENARIOS = 64

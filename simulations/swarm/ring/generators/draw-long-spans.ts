@@ -1,8 +1,8 @@
 /** Adds long spans to the end of some ring-change scenarios. */
-import type { Random } from '../../../../src/base/random.js'
-import { drawLongSpans } from '../../long-spans.js'
-import { FAST_DISK_MS } from '../ring-cluster.js'
-import type { OperatorRequest, RingScenario } from '../ring-scenario.js'
+import type { Random } from '../../../../src/base/random.ts'
+import { drawLongSpans } from '../../long-spans.ts'
+import { FAST_DISK_MS } from '../ring-cluster.ts'
+import type { OperatorRequest, RingScenario } from '../ring-scenario.ts'
 
 export function withLongSpans(scenario: RingScenario, random: Random): RingScenario {
   if (!hasIdleMoments(scenario) || !canRepeatChecks(scenario)) return scenario

@@ -2,9 +2,9 @@
  * Adds the permanent loss of a node during a ring change: either a streaming node or a member that
  * the change depends on. The operator then only removes that node, and the change must terminate.
  */
-import type { Random } from '../../../../src/base/random.js'
-import type { PlannedNode } from '../../../engine/scenario.js'
-import type { RingAction, RingScenario, RingStep } from '../ring-scenario.js'
+import type { Random } from '../../../../src/base/random.ts'
+import type { PlannedNode } from '../../../engine/scenario.ts'
+import type { RingAction, RingScenario, RingStep } from '../ring-scenario.ts'
 
 const ONE_IN_SCENARIOS = 6
 /** One in this many lost-node scenarios also creates a keyspace. */

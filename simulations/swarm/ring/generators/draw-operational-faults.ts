@@ -4,11 +4,11 @@
  * fraction of the scenarios and uses its own fork of the seed, so it does not affect the rest of
  * the scenario.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import { majority } from '../../../../src/cluster/record/record.js'
-import type { PlannedNode } from '../../../engine/scenario.js'
-import type { RingScenario, RingStep } from '../ring-scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import { majority } from '../../../../src/cluster/record/record.ts'
+import type { PlannedNode } from '../../../engine/scenario.ts'
+import type { RingScenario, RingStep } from '../ring-scenario.ts'
 
 /** The properties of the scenario for which a fault is drawn. */
 interface FaultContext {

@@ -2,11 +2,11 @@
  * Draws an outage of dc1, or of a part of it, and the way back. A client reads and writes meanwhile,
  * autoReplace is on, and no operator intervenes.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { Random } from '../../../../src/base/random.js'
-import { drawOutage, type OutageChoices } from '../../outage.js'
-import type { PlannedNode } from '../../../engine/scenario.js'
-import type { RingAction, RingScenario, RingStep } from '../ring-scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { Random } from '../../../../src/base/random.ts'
+import { drawOutage, type OutageChoices } from '../../outage.ts'
+import type { PlannedNode } from '../../../engine/scenario.ts'
+import type { RingAction, RingScenario, RingStep } from '../ring-scenario.ts'
 
 const SECOND: Millis = 1000
 /** The setting's minimum. */

@@ -2,8 +2,8 @@
  * Adds a lasting partial partition to some ring scenarios. The cuts among the ordinary faults are
  * mostly too short for nodes to notice a broken link and route around it.
  */
-import type { Random } from '../../../../src/base/random.js'
-import type { RingScenario, RingStep } from '../ring-scenario.js'
+import type { Random } from '../../../../src/base/random.ts'
+import type { RingScenario, RingStep } from '../ring-scenario.ts'
 
 const PARTIAL_PARTITION_ONE_IN = 8
 

@@ -1,7 +1,7 @@
 /** Adds a fault of `path-faults.ts` to some ring scenarios. */
-import type { Random } from '../../../../src/base/random.js'
-import type { RingScenario } from '../ring-scenario.js'
-import type { PathFault } from '../simulated-parts/path-faults.js'
+import type { Random } from '../../../../src/base/random.ts'
+import type { RingScenario } from '../ring-scenario.ts'
+import type { PathFault } from '../simulated-parts/path-faults.ts'
 
 const PATH_FAULT_ONE_IN = 6
 /** The smallest MTUs of IPv4 and IPv6, and that of WireGuard. */

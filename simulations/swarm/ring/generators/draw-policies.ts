@@ -3,11 +3,11 @@
  * cancellation of abandoned joins and the removal of ephemeral members. They have no clients, and
  * no operator intervenes after the faults. Timeouts are at their minimum, to keep the runs short.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { Random } from '../../../../src/base/random.js'
-import { drawTightBalance } from './draw-balance.js'
-import { drawPrelude } from './draw-prelude.js'
-import type { RingAction, RingScenario, RingStep } from '../ring-scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { Random } from '../../../../src/base/random.ts'
+import { drawTightBalance } from './draw-balance.ts'
+import { drawPrelude } from './draw-prelude.ts'
+import type { RingAction, RingScenario, RingStep } from '../ring-scenario.ts'
 
 const SECOND: Millis = 1000
 const MINUTE: Millis = 60_000

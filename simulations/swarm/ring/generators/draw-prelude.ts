@@ -2,9 +2,9 @@
  * Draws address changes and a full shutdown that precede the other faults. The nodes then run on
  * stored state that is out of date: addresses in the ring record, and times in the member table.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { RingPrelude, RingScenario } from '../ring-scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { RingPrelude, RingScenario } from '../ring-scenario.ts'
 
 const MINUTE: Millis = 60_000
 const HOUR: Millis = 3_600_000

@@ -3,8 +3,8 @@
  * replicas in a new datacenter, or a node is replaced while another datacenter is unreachable. Other
  * scenarios rarely have enough nodes in one datacenter for either.
  */
-import type { Random } from '../../../../src/base/random.js'
-import type { RingScenario, RingStep } from '../ring-scenario.js'
+import type { Random } from '../../../../src/base/random.ts'
+import type { RingScenario, RingStep } from '../ring-scenario.ts'
 
 const ONE_IN_SCENARIOS = 32
 

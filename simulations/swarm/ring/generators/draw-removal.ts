@@ -2,9 +2,9 @@
  * Draws a healthy ring in a common layout of datacenters, one of which `removal-episode.ts` then
  * removes. Other scenarios rarely end with three nodes in each datacenter.
  */
-import { Random } from '../../../../src/base/random.js'
-import type { PlannedNode } from '../../../engine/scenario.js'
-import type { RingScenario } from '../ring-scenario.js'
+import { Random } from '../../../../src/base/random.ts'
+import type { PlannedNode } from '../../../engine/scenario.ts'
+import type { RingScenario } from '../ring-scenario.ts'
 
 const SEEDS_PER_REMOVAL = 24
 /** The number of nodes in each datacenter. */

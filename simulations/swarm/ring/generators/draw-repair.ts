@@ -3,12 +3,12 @@
  * duplicates that arrive minutes late, disks that lose or resurrect rows, and nodes of an older
  * build. At the end of such a run all replicas must be equal, and no tombstone may remain.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import { withContinuousRepair } from './draw-continuous-repair.js'
-import { hasRedundantReplicas } from './draw-row-faults.js'
-import type { RingScenario, RingStep } from '../ring-scenario.js'
-import type { RowFault } from '../simulated-parts/row-faults.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import { withContinuousRepair } from './draw-continuous-repair.ts'
+import { hasRedundantReplicas } from './draw-row-faults.ts'
+import type { RingScenario, RingStep } from '../ring-scenario.ts'
+import type { RowFault } from '../simulated-parts/row-faults.ts'
 
 const ONE_IN_SCENARIOS = 3
 /** One in this many repair scenarios repairs continuously. */

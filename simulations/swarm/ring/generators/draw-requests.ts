@@ -4,9 +4,9 @@
  * other settings), a setting changed while a policy is blocked, and the limits on settings and node
  * metadata.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { Random } from '../../../../src/base/random.js'
-import type { RingAction, OperatorRequest, RingScenario, RingStep } from '../ring-scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { Random } from '../../../../src/base/random.ts'
+import type { RingAction, OperatorRequest, RingScenario, RingStep } from '../ring-scenario.ts'
 
 const MINUTE: Millis = 60_000
 /** The number of settings that fit into a ring record. */

@@ -3,9 +3,9 @@
  * first request is stuck at an agent that is cut off, stopped, or waiting for a dead node.
  * `request-order.ts` has the check for them.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { Random } from '../../../../src/base/random.js'
-import type { OperatorRequest, RingAction, RingScenario, RingStep } from '../ring-scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { Random } from '../../../../src/base/random.ts'
+import type { OperatorRequest, RingAction, RingScenario, RingStep } from '../ring-scenario.ts'
 
 /** Each action follows the previous one after the given pause. */
 type Script = readonly (readonly [pause: Millis, action: RingAction])[]

@@ -2,10 +2,10 @@
  * Draws disk and clock faults that affect rows, for a fraction of the scenarios. A disk corrupts
  * rows only if each row retains an intact replica, see `hasRedundantReplicas`.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { RingAction, RingScenario, RingStep } from '../ring-scenario.js'
-import type { RowFault } from '../simulated-parts/row-faults.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { RingAction, RingScenario, RingStep } from '../ring-scenario.ts'
+import type { RowFault } from '../simulated-parts/row-faults.ts'
 
 const HOUR: Millis = 3_600_000
 /** Longer than an attempt to restore a corrupt row. */

@@ -3,10 +3,10 @@
  * range movement. Every row has at least three replicas at that time, because a loss can be told
  * from a deletion only if the faulty disk is in the minority.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import { Random } from '../../../../src/base/random.js'
-import { DEFAULT_TOKENS } from '../../../../src/ring/weight.js'
-import type { OperatorRequest, RingScenario, RingStep } from '../ring-scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { Random } from '../../../../src/base/random.ts'
+import { DEFAULT_TOKENS } from '../../../../src/ring/weight.ts'
+import type { OperatorRequest, RingScenario, RingStep } from '../ring-scenario.ts'
 
 const SEEDS_PER_SILENT_LOSS = 8
 /** Only rows below a purge watermark are lost, so clients write and repair runs for this long first. */

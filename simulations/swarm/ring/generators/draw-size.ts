@@ -2,7 +2,7 @@
  * The sizes of ring-change scenarios. Most are short and small: a few changes on a few nodes expose
  * most bugs, and more such runs fit into the same time.
  */
-import type { Millis } from '../../../../src/base/machine.js'
+import type { Millis } from '../../../../src/base/machine.ts'
 
 /** The values to draw from for scenarios of one size. */
 export interface ScenarioSize {

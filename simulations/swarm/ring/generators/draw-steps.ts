@@ -1,10 +1,10 @@
 /** Draws the operator's requests and the faults of a general ring scenario. */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { PlannedNode } from '../../../engine/scenario.js'
-import type { ScenarioSize } from './draw-size.js'
-import { drawPersistentSlowdown, drawDisturbance } from './draw-disturbances.js'
-import type { RingAction, OperatorRequest, RingStep } from '../ring-scenario.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { PlannedNode } from '../../../engine/scenario.ts'
+import type { ScenarioSize } from './draw-size.ts'
+import { drawPersistentSlowdown, drawDisturbance } from './draw-disturbances.ts'
+import type { RingAction, OperatorRequest, RingStep } from '../ring-scenario.ts'
 
 const STEP_KINDS = [
   'join',

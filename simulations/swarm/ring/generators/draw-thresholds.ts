@@ -2,8 +2,8 @@
  * Lowers the size thresholds of some scenarios, so that their few members use a committee, relays,
  * progress summaries and chunked messages.
  */
-import type { Random } from '../../../../src/base/random.js'
-import type { RingScenario } from '../ring-scenario.js'
+import type { Random } from '../../../../src/base/random.ts'
+import type { RingScenario } from '../ring-scenario.ts'
 
 const ONE_IN_SCENARIOS = 3
 const MEMBERS_WITHOUT_COMMITTEE = 3

@@ -3,13 +3,13 @@
  * choice of streaming source nor the former replica's handover would matter. There are enough keys
  * that some rows are not accessed, and thereby repaired, before their range moves.
  */
-import type { Random } from '../../../../src/base/random.js'
+import type { Random } from '../../../../src/base/random.ts'
 import {
   placeInOneRack,
   type RingAction,
   type RingScenario,
   type RingStep,
-} from '../ring-scenario.js'
+} from '../ring-scenario.ts'
 
 /** Rare, because these scenarios take five to ten times as long to simulate as the others. */
 const ONE_IN_SCENARIOS = 48

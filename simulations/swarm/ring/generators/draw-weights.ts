@@ -1,7 +1,7 @@
 /** Turns half of a scenario's rebalances into changes of a node's weight. */
-import type { Random } from '../../../../src/base/random.js'
-import type { RingScenario, RingStep } from '../ring-scenario.js'
-import { DEFAULT_TOKENS } from '../../../../src/ring/weight.js'
+import type { Random } from '../../../../src/base/random.ts'
+import type { RingScenario, RingStep } from '../ring-scenario.ts'
+import { DEFAULT_TOKENS } from '../../../../src/ring/weight.ts'
 
 /** Multiples of the weight that the nodes start with. */
 const WEIGHT_FACTORS = [0.25, 0.5, 0.5, 1, 2, 4]

@@ -3,16 +3,16 @@
  * inspects the world only to evaluate the condition of a step: whether a node is running or was
  * removed, its disk is lost, or a change is still wanted.
  */
-import { getStepCommand, type AdvisedStep } from '../../../../src/base/advice.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import { recoverRing } from '../../../../src/cluster/changes/recovery/recovery.js'
-import { ringKeys } from '../../../../src/cluster/changes/wire/durable-ring.js'
-import { findBannedNode } from '../../../../src/cluster/record/record.js'
-import { findStopObjections } from '../../../../src/reports/stop-safety.js'
-import { majority } from '../checkers/quorums.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { World } from '../../../engine/world.js'
+import { getStepCommand, type AdvisedStep } from '../../../../src/base/advice.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { recoverRing } from '../../../../src/cluster/changes/recovery/recovery.ts'
+import { ringKeys } from '../../../../src/cluster/changes/wire/durable-ring.ts'
+import { findBannedNode } from '../../../../src/cluster/record/record.ts'
+import { findStopObjections } from '../../../../src/reports/stop-safety.ts'
+import { majority } from '../checkers/quorums.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { World } from '../../../engine/world.ts'
 
 /** The cluster that an operator manages. */
 export interface OperatorSite {

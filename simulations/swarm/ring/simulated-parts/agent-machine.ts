@@ -2,7 +2,7 @@
  * What the kernel drives in place of an agent's node. Like the sockets and the `Driver` of a real
  * agent, it passes each input to the node, or to the part of the agent that it is meant for.
  */
-import type { AgentAssembly } from '../../../../src/agent/assembly.js'
+import type { AgentAssembly } from '../../../../src/agent/assembly.ts'
 import {
   NEVER,
   type Address,
@@ -12,13 +12,13 @@ import {
   type Millis,
   type StreamCloseReason,
   type Ticket,
-} from '../../../../src/base/machine.js'
-import type { NodeCommand, NodeEvent } from '../../../../src/node/node.js'
-import { STREAM_TIMEOUT_MS } from '../../../engine/links.js'
-import { decodeDataFrame, isDataFrame } from './frames.js'
-import type { NodeEffects } from './timer-queue.js'
-import type { VirtualPlatform } from './virtual-platform.js'
-import type { VirtualProcess } from './virtual-process.js'
+} from '../../../../src/base/machine.ts'
+import type { NodeCommand, NodeEvent } from '../../../../src/node/node.ts'
+import { STREAM_TIMEOUT_MS } from '../../../engine/links.ts'
+import { decodeDataFrame, isDataFrame } from './frames.ts'
+import type { NodeEffects } from './timer-queue.ts'
+import type { VirtualPlatform } from './virtual-platform.ts'
+import type { VirtualProcess } from './virtual-process.ts'
 
 type Effects = readonly Effect<NodeEvent>[]
 

@@ -3,23 +3,23 @@
  * flight at a time, apart from retried writes. `WorkloadGenerator` chooses the operations, and
  * `ClientChecks` checks the responses.
  */
-import { assertDefined } from '../../../../src/base/assert.js'
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
 import {
   compareHlcTimes,
   isTooFarAhead,
   MIN_HLC_TIME,
   type HlcTime,
-} from '../../../../src/features/kv/core/hybrid-clock.js'
-import type { RowOperationOutcome } from '../../../../src/features/kv/core/requests/coordinator.js'
-import type { GetResult, PutResult } from '../../../../src/features/kv/core/requests/key-value.js'
-import { levelWithFence } from '../../../../src/features/kv/core/store/row-fence.js'
-import { decodeRowVersion, type RowTimestamp } from '../../../../src/features/kv/core/version.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { World } from '../../../engine/world.js'
+} from '../../../../src/features/kv/core/hybrid-clock.ts'
+import type { RowOperationOutcome } from '../../../../src/features/kv/core/requests/coordinator.ts'
+import type { GetResult, PutResult } from '../../../../src/features/kv/core/requests/key-value.ts'
+import { levelWithFence } from '../../../../src/features/kv/core/store/row-fence.ts'
+import { decodeRowVersion, type RowTimestamp } from '../../../../src/features/kv/core/version.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { World } from '../../../engine/world.ts'
 import {
   ClientChecks,
   type ClientCall,
@@ -27,12 +27,12 @@ import {
   type ClientRequest,
   type ClientWrite,
   type TrackedOperation,
-} from '../checkers/client-checks.js'
-import { findDataAgent, type RowCoordinator } from './data-agent.js'
-import { KEYSPACE } from '../keyspace.js'
-import type { ObservedPut } from './observed-data-plane.js'
-import { StoreClient } from './store-client.js'
-import { WorkloadGenerator, type Workload } from './workload.js'
+} from '../checkers/client-checks.ts'
+import { findDataAgent, type RowCoordinator } from './data-agent.ts'
+import { KEYSPACE } from '../keyspace.ts'
+import type { ObservedPut } from './observed-data-plane.ts'
+import { StoreClient } from './store-client.ts'
+import { WorkloadGenerator, type Workload } from './workload.ts'
 
 /** Enforced by the coordinator. */
 const OPERATION_TIMEOUT_MS: Millis = 2000

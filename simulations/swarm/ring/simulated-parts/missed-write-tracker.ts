@@ -5,27 +5,27 @@
 import {
   MISSED_WRITES_METADATA_KEY,
   REPAIR_METADATA_KEY,
-} from '../../../../src/base/metadata-keys.js'
-import type { StoredMisses } from '../../../../src/features/kv/core/requests/missed-log.js'
+} from '../../../../src/base/metadata-keys.ts'
+import type { StoredMisses } from '../../../../src/features/kv/core/requests/missed-log.ts'
 import {
   decodeForwardRequest,
   FORWARD_METHOD,
   SPLIT_BATCH_METHOD,
-} from '../../../../src/features/kv/core/requests/forwarding-codec.js'
+} from '../../../../src/features/kv/core/requests/forwarding-codec.ts'
 import {
   BATCH_WRITE_METHOD,
   REPLICA_REQUEST_METHOD,
   decodeReplicaRequest,
   decodeWriteBatch,
-} from '../../../../src/features/kv/core/requests/request-codec.js'
-import type { Hints } from '../../../../src/features/kv/core/repair/hints.js'
-import type { Rpc } from '../../../../src/base/rpc.js'
-import type { Node } from '../../../../src/node/node.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import type { Range } from '../../../../src/ring/range.js'
-import type { ObservedDataPlane } from './observed-data-plane.js'
-import { decodeMissedWrites } from '../../../../src/reports/missed-writes-metadata.js'
-import { decodeRepairMetadata } from '../../../../src/reports/repair-metadata.js'
+} from '../../../../src/features/kv/core/requests/request-codec.ts'
+import type { Hints } from '../../../../src/features/kv/core/repair/hints.ts'
+import type { Rpc } from '../../../../src/base/rpc.ts'
+import type { Node } from '../../../../src/node/node.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import type { Range } from '../../../../src/ring/range.ts'
+import type { ObservedDataPlane } from './observed-data-plane.ts'
+import { decodeMissedWrites } from '../../../../src/reports/missed-writes-metadata.ts'
+import { decodeRepairMetadata } from '../../../../src/reports/repair-metadata.ts'
 
 export class SimulatedMissedWriteTracker {
   /** The log as stored on disk. */

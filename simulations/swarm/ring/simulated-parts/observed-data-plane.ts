@@ -1,12 +1,12 @@
 /** The `DataPlane` of a simulated node, with hooks for the checks. */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { ReplyCallback } from '../../../../src/features/kv/core/requests/key-value.js'
-import { DataPlane } from '../../../../src/features/kv/core/requests/data-plane.js'
-import type { PutRequest } from '../../../../src/features/kv/core/requests/client-request.js'
-import type { ReplicaReply } from '../../../../src/features/kv/core/requests/request.js'
-import { decodeVersionTimestamp } from '../../../../src/features/kv/core/row.js'
-import type { Entry } from '../../../../src/base/storage.js'
-import type { RowTimestamp } from '../../../../src/features/kv/core/version.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { ReplyCallback } from '../../../../src/features/kv/core/requests/key-value.ts'
+import { DataPlane } from '../../../../src/features/kv/core/requests/data-plane.ts'
+import type { PutRequest } from '../../../../src/features/kv/core/requests/client-request.ts'
+import type { ReplicaReply } from '../../../../src/features/kv/core/requests/request.ts'
+import { decodeVersionTimestamp } from '../../../../src/features/kv/core/row.ts'
+import type { Entry } from '../../../../src/base/storage.ts'
+import type { RowTimestamp } from '../../../../src/features/kv/core/version.ts'
 
 /**
  * A write whose `onAttempt` callback receives the timestamp of each attempt before any replica

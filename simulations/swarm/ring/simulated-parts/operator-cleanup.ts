@@ -3,24 +3,24 @@
  * remove permanently lost nodes. Every ring change must then terminate, unless the voters or the
  * replicas of a range that it moves have lost their majority.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import { getAffectedReplicas } from '../../../../src/cluster/plan/affected-ranges.js'
-import { listReplications, getTokenRing } from '../../../../src/cluster/plan/layout.js'
-import { ringKeys } from '../../../../src/cluster/changes/wire/durable-ring.js'
-import { getJoiningHosts, listMoveParts } from '../../../../src/cluster/record/batch.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import { getAffectedReplicas } from '../../../../src/cluster/plan/affected-ranges.ts'
+import { listReplications, getTokenRing } from '../../../../src/cluster/plan/layout.ts'
+import { ringKeys } from '../../../../src/cluster/changes/wire/durable-ring.ts'
+import { getJoiningHosts, listMoveParts } from '../../../../src/cluster/record/batch.ts'
 import {
   findRingMember,
   getRingVoters,
   type Move,
   type RingRecord,
-} from '../../../../src/cluster/record/record.js'
-import { Placement, getEffectiveLocation } from '../../../../src/ring/placement.js'
-import { majority } from '../checkers/quorums.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { World } from '../../../engine/world.js'
-import { locateRow } from '../checkers/data-loss.js'
-import { needsLostNode } from '../checkers/moved-ranges.js'
+} from '../../../../src/cluster/record/record.ts'
+import { Placement, getEffectiveLocation } from '../../../../src/ring/placement.ts'
+import { majority } from '../checkers/quorums.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { World } from '../../../engine/world.ts'
+import { locateRow } from '../checkers/data-loss.ts'
+import { needsLostNode } from '../checkers/moved-ranges.ts'
 
 /** Whether the node with this host ID is running, has a ring record and may vote. */
 type SurvivorPredicate = (hostId: HostId) => boolean

@@ -2,11 +2,11 @@
  * Network faults that no sender is told of, and that small probes do not show. They depend on single
  * connections, which only the simulated RPC transport has, so the engine's network lacks them.
  */
-import type { Address, Millis } from '../../../../src/base/machine.js'
-import { toMicros } from '../../../engine/clock.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { World } from '../../../engine/world.js'
-import { encodeDataFrame } from './frames.js'
+import type { Address, Millis } from '../../../../src/base/machine.ts'
+import { toMicros } from '../../../engine/clock.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { World } from '../../../engine/world.ts'
+import { encodeDataFrame } from './frames.ts'
 
 export type PathFault =
   /** Datagrams and frames of more than `bytes` vanish, as in a tunnel with too small an MTU. */

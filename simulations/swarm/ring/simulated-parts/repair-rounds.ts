@@ -3,14 +3,14 @@
  * mismatch would. On its own an agent repairs each segment only twice a day, and no run lasts that
  * long.
  */
-import { at } from '../../../../src/base/assert.js'
-import { NEVER, type Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { Repairer, RepairTimes } from '../../../../src/features/kv/core/repair/repairer.js'
-import type { ServiceClock } from '../../../../src/base/timers.js'
-import type { WatermarkMap } from '../../../../src/features/kv/core/store/repair-watermarks.js'
-import { getRangeSpans } from '../../../../src/features/kv/core/row.js'
-import type { Span } from '../../../../src/base/storage.js'
+import { at } from '../../../../src/base/assert.ts'
+import { NEVER, type Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { Repairer, RepairTimes } from '../../../../src/features/kv/core/repair/repairer.ts'
+import type { ServiceClock } from '../../../../src/base/timers.ts'
+import type { WatermarkMap } from '../../../../src/features/kv/core/store/repair-watermarks.ts'
+import { getRangeSpans } from '../../../../src/features/kv/core/row.ts'
+import type { Span } from '../../../../src/base/storage.ts'
 
 /**
  * How far in the past a round's write barrier lies. The shorter the lag, the more writes arrive

@@ -4,19 +4,19 @@
  * the script deletes that node's disk. The checks of the rows then show whether the answer could be
  * acted on.
  */
-import type { Decommission } from '../../../../src/cluster/change-request.js'
+import type { Decommission } from '../../../../src/cluster/change-request.ts'
 import {
   findBannedNode,
   findRingMember,
   type RingRecord,
-} from '../../../../src/cluster/record/record.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import type { NodeEvent } from '../../../../src/node/node.js'
-import { findChangeState } from '../../../../src/reports/change-state.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { World } from '../../../engine/world.js'
-import type { RingChecks } from '../checkers/ring-checks.js'
-import { WaitingCommand } from './waiting-command.js'
+} from '../../../../src/cluster/record/record.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import type { NodeEvent } from '../../../../src/node/node.ts'
+import { findChangeState } from '../../../../src/reports/change-state.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { World } from '../../../engine/world.ts'
+import type { RingChecks } from '../checkers/ring-checks.ts'
+import { WaitingCommand } from './waiting-command.ts'
 
 export class RetirementScript {
   private readonly world: World

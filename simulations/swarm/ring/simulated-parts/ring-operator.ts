@@ -1,9 +1,9 @@
 /** The simulated operator, who helps the ring to recover once the faults have ended. */
-import type { Millis } from '../../../../src/base/machine.js'
-import { findBannedNode, findRingMember } from '../../../../src/cluster/record/record.js'
-import { AdviceFollower } from './advice-follower.js'
-import { removeLostMembers } from './operator-cleanup.js'
-import type { RingCluster } from '../ring-cluster.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { findBannedNode, findRingMember } from '../../../../src/cluster/record/record.ts'
+import { AdviceFollower } from './advice-follower.ts'
+import { removeLostMembers } from './operator-cleanup.ts'
+import type { RingCluster } from '../ring-cluster.ts'
 
 /** The operator intervenes after this long without progress. */
 export const OPERATOR_INTERVAL_MS: Millis = 8000

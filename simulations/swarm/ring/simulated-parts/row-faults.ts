@@ -2,12 +2,12 @@
  * Disk and clock faults that affect stored rows. They must be invisible to clients, and must not
  * lose a write.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import { TIMESTAMP_BOUND_KEY } from '../../../../src/features/kv/core/store/latest-timestamp.js'
-import type { World } from '../../../engine/world.js'
-import { findDataAgent } from './data-agent.js'
-import type { RowStore } from './row-store.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import { TIMESTAMP_BOUND_KEY } from '../../../../src/features/kv/core/store/latest-timestamp.ts'
+import type { World } from '../../../engine/world.ts'
+import { findDataAgent } from './data-agent.ts'
+import type { RowStore } from './row-store.ts'
 
 export type RowFault =
   /** A node's disk corrupts one in `oneIn` rows. */

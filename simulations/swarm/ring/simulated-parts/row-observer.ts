@@ -2,38 +2,38 @@
  * Tells the checkers what the embedded data plane of a simulated agent does: from its events, its
  * RPCs and its marker of lost rows, and through `RowInstruments`.
  */
-import type { FeatureState } from '../../../../src/agent/feature.js'
-import type { Rpc } from '../../../../src/base/rpc.js'
-import type { Entry } from '../../../../src/base/storage.js'
-import type { RingRecord } from '../../../../src/cluster/record/record.js'
-import type { ObsoleteRange } from '../../../../src/cluster/ring-event.js'
-import type { RowInstruments } from '../../../../src/features/kv/agent/data-plane-platform.js'
-import type { LossMarker } from '../../../../src/features/kv/agent/lost-rows.js'
-import type { EmbeddedDataPlane } from '../../../../src/features/kv/agent/rows-data-plane.js'
-import type { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
-import { REPAIR_METHOD } from '../../../../src/features/kv/core/repair/repair-service.js'
-import { decodeRowLocation } from '../../../../src/features/kv/core/row.js'
+import type { FeatureState } from '../../../../src/agent/feature.ts'
+import type { Rpc } from '../../../../src/base/rpc.ts'
+import type { Entry } from '../../../../src/base/storage.ts'
+import type { RingRecord } from '../../../../src/cluster/record/record.ts'
+import type { ObsoleteRange } from '../../../../src/cluster/ring-event.ts'
+import type { RowInstruments } from '../../../../src/features/kv/agent/data-plane-platform.ts'
+import type { LossMarker } from '../../../../src/features/kv/agent/lost-rows.ts'
+import type { EmbeddedDataPlane } from '../../../../src/features/kv/agent/rows-data-plane.ts'
+import type { ClusterView } from '../../../../src/features/kv/core/cluster-view.ts'
+import { REPAIR_METHOD } from '../../../../src/features/kv/core/repair/repair-service.ts'
+import { decodeRowLocation } from '../../../../src/features/kv/core/row.ts'
 import {
   VersionedStore,
   type Removal,
-} from '../../../../src/features/kv/core/store/versioned-store.js'
+} from '../../../../src/features/kv/core/store/versioned-store.ts'
 import type {
   WriteOrigin,
   WriteResult,
-} from '../../../../src/features/kv/core/store/write-rules.js'
-import { StreamingRequest } from '../../../../src/features/kv/core/streaming/streaming-codec.js'
+} from '../../../../src/features/kv/core/store/write-rules.ts'
+import { StreamingRequest } from '../../../../src/features/kv/core/streaming/streaming-codec.ts'
 import {
   STREAM_DIGESTS_METHOD,
   STREAM_ROWS_METHOD,
-} from '../../../../src/features/kv/core/streaming/streaming-source.js'
-import type { NodeEvent } from '../../../../src/node/node.js'
-import { isEvent } from '../../../../src/agent/events/events.js'
-import { rangeContains, type Range } from '../../../../src/ring/range.js'
-import type { RingCount } from '../ring-counts.js'
-import { ObservedDataPlane } from './observed-data-plane.js'
-import type { RowStore } from './row-store.js'
-import type { VirtualAgent } from './virtual-agent.js'
-import { HOLD_POLL_MS } from './virtual-row-disk.js'
+} from '../../../../src/features/kv/core/streaming/streaming-source.ts'
+import type { NodeEvent } from '../../../../src/node/node.ts'
+import { isEvent } from '../../../../src/agent/events/events.ts'
+import { rangeContains, type Range } from '../../../../src/ring/range.ts'
+import type { RingCount } from '../ring-counts.ts'
+import { ObservedDataPlane } from './observed-data-plane.ts'
+import type { RowStore } from './row-store.ts'
+import type { VirtualAgent } from './virtual-agent.ts'
+import { HOLD_POLL_MS } from './virtual-row-disk.ts'
 
 const COUNTER_POLL_MS = 1000
 

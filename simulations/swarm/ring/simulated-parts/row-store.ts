@@ -2,47 +2,47 @@
  * The simulated disk that holds a host's rows and survives its crashes. An agent's storage changes
  * rows through `write`. An external store uses `merge` and `drop` instead.
  */
-import type { StaleDiskMarker } from '../../../../src/agent/disk/rows-directory.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import type { StoreState } from '../../../../src/base/store-status.js'
-import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.js'
-import type { StoreIdentity } from '../../../../src/features/kv/agent/store-connection.js'
+import type { StaleDiskMarker } from '../../../../src/agent/disk/rows-directory.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { StoreState } from '../../../../src/base/store-status.ts'
+import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.ts'
+import type { StoreIdentity } from '../../../../src/features/kv/agent/store-connection.ts'
 import {
   findRejectingFence,
   withPresentedToken,
-} from '../../../../src/features/kv/core/store/row-fence.js'
+} from '../../../../src/features/kv/core/store/row-fence.ts'
 import {
   ALL_ROWS,
   decodeRowEntry,
   encodeRowEntry,
   decodeRowLocation,
-} from '../../../../src/features/kv/core/row.js'
-import type { RowLocation } from '../../../../src/cluster/plan/replica-plan.js'
-import type { Change, Entry, Span } from '../../../../src/base/storage.js'
+} from '../../../../src/features/kv/core/row.ts'
+import type { RowLocation } from '../../../../src/cluster/plan/replica-plan.ts'
+import type { Change, Entry, Span } from '../../../../src/base/storage.ts'
 import {
   isTombstoneVersion,
   decodeVersionMillis,
   type FenceToken,
-} from '../../../../src/features/kv/core/version.js'
-import type { Position } from '../../../../src/features/kv/core/wal.js'
+} from '../../../../src/features/kv/core/version.ts'
+import type { Position } from '../../../../src/features/kv/core/wal.ts'
 import {
   WATERMARK_KEYS_SPAN,
   WatermarkMap,
-} from '../../../../src/features/kv/core/store/repair-watermarks.js'
+} from '../../../../src/features/kv/core/store/repair-watermarks.ts'
 import {
   decideWrite,
   getWatermarkTime,
   type WriteOrigin,
   type WriteResult,
-} from '../../../../src/features/kv/core/store/write-rules.js'
-import { SimulatedMissedWriteTracker } from './missed-write-tracker.js'
-import type { SimulatedStore } from './simulated-store.js'
-import type { StoreClient } from './store-client.js'
-import type { ObsoleteRange } from '../../../../src/cluster/ring-event.js'
-import type { StoreRow } from '../../../../src/store/row-storage.js'
-import { rangeContains, type Range } from '../../../../src/ring/range.js'
+} from '../../../../src/features/kv/core/store/write-rules.ts'
+import { SimulatedMissedWriteTracker } from './missed-write-tracker.ts'
+import type { SimulatedStore } from './simulated-store.ts'
+import type { StoreClient } from './store-client.ts'
+import type { ObsoleteRange } from '../../../../src/cluster/ring-event.ts'
+import type { StoreRow } from '../../../../src/store/row-storage.ts'
+import { rangeContains, type Range } from '../../../../src/ring/range.ts'
 
 /** A row with its ring position, which is cached because every range query needs it. */
 export interface PlacedRow extends Entry {

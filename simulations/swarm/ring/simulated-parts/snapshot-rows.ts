@@ -2,10 +2,10 @@
  * Takes a cluster snapshot at a simulated node, as `murmur snapshot save` does, so that its rows
  * can be checked.
  */
-import { readUtf8 } from '../../../../src/base/utf8.js'
-import type { Snapshots } from '../../../../src/features/kv/core/streaming/snapshots.js'
-import { decodeRowEntry } from '../../../../src/features/kv/core/row.js'
-import { KEYSPACE } from '../keyspace.js'
+import { readUtf8 } from '../../../../src/base/utf8.ts'
+import type { Snapshots } from '../../../../src/features/kv/core/streaming/snapshots.ts'
+import { decodeRowEntry } from '../../../../src/features/kv/core/row.ts'
+import { KEYSPACE } from '../keyspace.ts'
 
 interface SavedSnapshot {
   /** The stored versions by client key. */

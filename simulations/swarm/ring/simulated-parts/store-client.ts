@@ -3,18 +3,18 @@
  * form of the built-in store. The library returns no versions, so they are observed on their way to
  * and from the disks.
  */
-import { assertDefined } from '../../../../src/base/assert.js'
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import type { ScheduleTimer } from '../../../../src/base/timers.js'
-import { readUtf8 } from '../../../../src/base/utf8.js'
-import type { RowOperationOutcome } from '../../../../src/features/kv/core/requests/coordinator.js'
-import type { GetResult, PutResult } from '../../../../src/features/kv/core/requests/key-value.js'
-import { NoQuorumError } from '../../../../src/store/coordinator.js'
-import type { StoreRow } from '../../../../src/store/row-storage.js'
-import type { StoreNode } from '../../../../src/store/store-node.js'
-import type { ObservedPut } from './observed-data-plane.js'
-import { toEntry, toTimestamp } from './store-storage.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { ScheduleTimer } from '../../../../src/base/timers.ts'
+import { readUtf8 } from '../../../../src/base/utf8.ts'
+import type { RowOperationOutcome } from '../../../../src/features/kv/core/requests/coordinator.ts'
+import type { GetResult, PutResult } from '../../../../src/features/kv/core/requests/key-value.ts'
+import { NoQuorumError } from '../../../../src/store/coordinator.ts'
+import type { StoreRow } from '../../../../src/store/row-storage.ts'
+import type { StoreNode } from '../../../../src/store/store-node.ts'
+import type { ObservedPut } from './observed-data-plane.ts'
+import { toEntry, toTimestamp } from './store-storage.ts'
 
 /** The write may still take effect. */
 const TIMED_OUT: RowOperationOutcome = {

@@ -2,12 +2,12 @@
  * The connection from a simulated store to its agent, in place of HTTP. Events arrive late, reports
  * arrive late or twice, and the connection can break.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { StoreProbe, StoreProbeAnswer, StoreProgress } from '../../../../src/client/client.js'
-import { onAbort } from '../../../../src/client/when-aborted.js'
-import type { AgentLink, AgentTask, WatchedRecord } from '../../../../src/store/agent-link.js'
-import type { SimulatedRuntime } from './store-runtime.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { StoreProbe, StoreProbeAnswer, StoreProgress } from '../../../../src/client/client.ts'
+import { onAbort } from '../../../../src/client/when-aborted.ts'
+import type { AgentLink, AgentTask, WatchedRecord } from '../../../../src/store/agent-link.ts'
+import type { SimulatedRuntime } from './store-runtime.ts'
 
 const REQUEST_DELAY_MS: Millis = 1
 const REQUEST_TIMEOUT_MS: Millis = 5000

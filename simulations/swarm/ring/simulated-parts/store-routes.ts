@@ -2,33 +2,33 @@
  * The routes through which a simulated external store uses its agent's data plane, in place of the
  * HTTP handlers. The checks of the agent's claims watch the orders and reports that pass here.
  */
-import type { AgentAssembly } from '../../../../src/agent/assembly.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { createClusterReport } from '../../../../src/agent/api/ring-reports.js'
-import type { Entry } from '../../../../src/base/storage.js'
-import type { StoreProbe, StoreProbeAnswer, StoreProgress } from '../../../../src/client/client.js'
-import { findKeyspace } from '../../../../src/cluster/keyspace.js'
-import { getClusterId, type RingRecord } from '../../../../src/cluster/record/record.js'
-import type { ExternalDataPlane } from '../../../../src/features/kv/agent/external-data-plane.js'
+import type { AgentAssembly } from '../../../../src/agent/assembly.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { createClusterReport } from '../../../../src/agent/api/ring-reports.ts'
+import type { Entry } from '../../../../src/base/storage.ts'
+import type { StoreProbe, StoreProbeAnswer, StoreProgress } from '../../../../src/client/client.ts'
+import { findKeyspace } from '../../../../src/cluster/keyspace.ts'
+import { getClusterId, type RingRecord } from '../../../../src/cluster/record/record.ts'
+import type { ExternalDataPlane } from '../../../../src/features/kv/agent/external-data-plane.ts'
 import {
   subscribeToStoreOrders,
   toStoreTask,
   type StoreOrder,
-} from '../../../../src/features/kv/agent/store-tasks.js'
+} from '../../../../src/features/kv/agent/store-tasks.ts'
 import {
   computeRepairSegments,
   type RepairSegment,
-} from '../../../../src/features/kv/core/repair/segment.js'
-import { decodeRowLocation } from '../../../../src/features/kv/core/row.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import type { Node } from '../../../../src/node/node.js'
-import { createRangesReport } from '../../../../src/reports/ranges.js'
-import { rangeContains } from '../../../../src/ring/range.js'
-import type { AgentTask, WatchedRecord } from '../../../../src/store/agent-link.js'
-import type { StoreClaimChecks } from '../checkers/store-claims.js'
-import type { RowObserverDeps } from './row-observer.js'
-import type { StoreApi } from './store-link.js'
-import { STORE_SERVICE, StoreSupervisor, type StoreSupervisorDeps } from './store-supervisor.js'
+} from '../../../../src/features/kv/core/repair/segment.ts'
+import { decodeRowLocation } from '../../../../src/features/kv/core/row.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import type { Node } from '../../../../src/node/node.ts'
+import { createRangesReport } from '../../../../src/reports/ranges.ts'
+import { rangeContains } from '../../../../src/ring/range.ts'
+import type { AgentTask, WatchedRecord } from '../../../../src/store/agent-link.ts'
+import type { StoreClaimChecks } from '../checkers/store-claims.ts'
+import type { RowObserverDeps } from './row-observer.ts'
+import type { StoreApi } from './store-link.ts'
+import { STORE_SERVICE, StoreSupervisor, type StoreSupervisorDeps } from './store-supervisor.ts'
 
 export interface StoreRoutesDeps
   extends StoreSupervisorDeps, Pick<RowObserverDeps, 'onRangeCleaned'> {

@@ -2,12 +2,12 @@
  * The clock, timers and randomness of a simulated store's process. That process can end before its
  * agent's, or outlive it, so it keeps its own list of timers.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { ServiceClock } from '../../../../src/base/timers.js'
-import { onAbort } from '../../../../src/client/when-aborted.js'
-import { hostIdFromWords } from '../../../../src/gossip/identity.js'
-import type { StoreRuntime } from '../../../../src/store/runtime.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { ServiceClock } from '../../../../src/base/timers.ts'
+import { onAbort } from '../../../../src/client/when-aborted.ts'
+import { hostIdFromWords } from '../../../../src/gossip/identity.ts'
+import type { StoreRuntime } from '../../../../src/store/runtime.ts'
 
 /** Shared, because capturing a stack for each timeout would be slow. */
 const TIMEOUT_ERROR = new Error('the operation timed out')

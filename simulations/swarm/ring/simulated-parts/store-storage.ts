@@ -2,16 +2,16 @@
  * The storage of a simulated external store. It keeps the library's rows on the host's simulated
  * disk, in the encoding of the built-in store, so that the same checks can read them.
  */
-import { assertDefined } from '../../../../src/base/assert.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Entry } from '../../../../src/base/storage.js'
-import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.js'
-import { decodeRowEntry, encodeRowEntry } from '../../../../src/features/kv/core/row.js'
-import type { RowTimestamp } from '../../../../src/features/kv/core/version.js'
-import { TIMESTAMP_DIGITS } from '../../../../src/store/coordinator.js'
-import { SYSTEM_KEYSPACE } from '../../../../src/store/local-rows.js'
-import type { RowStorage, StoreRow, TokenInterval } from '../../../../src/store/row-storage.js'
-import { computeKeyToken } from '../../../../src/store/token-intervals.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Entry } from '../../../../src/base/storage.ts'
+import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.ts'
+import { decodeRowEntry, encodeRowEntry } from '../../../../src/features/kv/core/row.ts'
+import type { RowTimestamp } from '../../../../src/features/kv/core/version.ts'
+import { TIMESTAMP_DIGITS } from '../../../../src/store/coordinator.ts'
+import { SYSTEM_KEYSPACE } from '../../../../src/store/local-rows.ts'
+import type { RowStorage, StoreRow, TokenInterval } from '../../../../src/store/row-storage.ts'
+import { computeKeyToken } from '../../../../src/store/token-intervals.ts'
 
 /**
  * Limits the latency of scans and of the library's own state. It makes several such calls for each

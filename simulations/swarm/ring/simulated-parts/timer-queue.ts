@@ -1,7 +1,7 @@
 /** The timers of a simulated node. They are discarded when it crashes. */
-import { NEVER, type Effect, type Millis } from '../../../../src/base/machine.js'
-import { assertDefined, at } from '../../../../src/base/assert.js'
-import type { NodeEvent } from '../../../../src/node/node.js'
+import { NEVER, type Effect, type Millis } from '../../../../src/base/machine.ts'
+import { assertDefined, at } from '../../../../src/base/assert.ts'
+import type { NodeEvent } from '../../../../src/node/node.ts'
 
 /** The effects of one step of a node. Timer callbacks append to them. */
 export type NodeEffects = Effect<NodeEvent>[]

@@ -3,13 +3,13 @@
  * streaming, or adopts a new record. A fault at a random time would rarely hit the critical
  * milliseconds after such an event.
  */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { NodeEvent } from '../../../../src/node/node.js'
-import { injectFault } from '../../../engine/fault.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import type { World } from '../../../engine/world.js'
-import { performAction, type RingAction, type TrapEffect } from '../ring-scenario.js'
-import { getRemovedHosts } from '../../../../src/cluster/change-request.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { NodeEvent } from '../../../../src/node/node.ts'
+import { injectFault } from '../../../engine/fault.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import type { World } from '../../../engine/world.ts'
+import { performAction, type RingAction, type TrapEffect } from '../ring-scenario.ts'
+import { getRemovedHosts } from '../../../../src/cluster/change-request.ts'
 
 type MidMoveCrash = Extract<RingAction, { kind: 'mid-move crash' }>
 type Trap = Extract<RingAction, { kind: 'trap' }>

@@ -2,47 +2,47 @@
  * The agent of a simulated process: the assembly on the simulator's platform. Like `start.ts`, it
  * creates its node from a configuration, and opens a list of features.
  */
-import { collectFindings } from '../../../../src/agent/api/ring-reports.js'
-import type { StopMode } from '../../../../src/agent/api/sources.js'
-import { AgentAssembly } from '../../../../src/agent/assembly.js'
+import { collectFindings } from '../../../../src/agent/api/ring-reports.ts'
+import type { StopMode } from '../../../../src/agent/api/sources.ts'
+import { AgentAssembly } from '../../../../src/agent/assembly.ts'
 import {
   configurationOf,
   type Configuration,
-} from '../../../../src/agent/configuration/configuration.js'
-import { silentLog } from '../../../../src/agent/events/log.js'
-import type { Feature, RpcUse } from '../../../../src/agent/feature.js'
-import { LoadedFeatures } from '../../../../src/agent/loaded-features.js'
-import { createLocalNode } from '../../../../src/agent/local-node.js'
-import type { Surroundings } from '../../../../src/agent/runtime/agent-sources.js'
+} from '../../../../src/agent/configuration/configuration.ts'
+import { silentLog } from '../../../../src/agent/events/log.ts'
+import type { Feature, RpcUse } from '../../../../src/agent/feature.ts'
+import { LoadedFeatures } from '../../../../src/agent/loaded-features.ts'
+import { createLocalNode } from '../../../../src/agent/local-node.ts'
+import type { Surroundings } from '../../../../src/agent/runtime/agent-sources.ts'
 import {
   createScopes,
   type CoreApi,
   type CoreComponents,
-} from '../../../../src/agent/runtime/components.js'
-import { Scope } from '../../../../src/agent/system/scope.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import type { Address } from '../../../../src/base/machine.js'
-import type { Rpc } from '../../../../src/base/rpc.js'
-import { MAX_FEATURE_LEVEL } from '../../../../src/cluster/record/features.js'
+} from '../../../../src/agent/runtime/components.ts'
+import { Scope } from '../../../../src/agent/system/scope.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import type { Address } from '../../../../src/base/machine.ts'
+import type { Rpc } from '../../../../src/base/rpc.ts'
+import { MAX_FEATURE_LEVEL } from '../../../../src/cluster/record/features.ts'
 import {
   feature as channels,
   type ChannelsFacade,
-} from '../../../../src/features/channels/index.js'
-import { feature as doctor } from '../../../../src/features/doctor/index.js'
-import { feature as locks, type LocksFacade } from '../../../../src/features/locks/index.js'
+} from '../../../../src/features/channels/index.ts'
+import { feature as doctor } from '../../../../src/features/doctor/index.ts'
+import { feature as locks, type LocksFacade } from '../../../../src/features/locks/index.ts'
 import {
   feature as sharding,
   type ShardingFacade,
-} from '../../../../src/features/sharding/index.js'
-import type { Finding } from '../../../../src/reports/finding.js'
-import type { HostAgent, VirtualHost } from '../../../engine/host.js'
-import type { HostStart, World } from '../../../engine/world.js'
-import { AgentMachine, type AgentMachineOptions } from './agent-machine.js'
-import type { Backlog, Path } from './path-faults.js'
-import { VirtualPlatform } from './virtual-platform.js'
-import { VirtualProcess } from './virtual-process.js'
-import type { VirtualPromises } from './virtual-promises.js'
-import type { VirtualRpc } from './virtual-rpc.js'
+} from '../../../../src/features/sharding/index.ts'
+import type { Finding } from '../../../../src/reports/finding.ts'
+import type { HostAgent, VirtualHost } from '../../../engine/host.ts'
+import type { HostStart, World } from '../../../engine/world.ts'
+import { AgentMachine, type AgentMachineOptions } from './agent-machine.ts'
+import type { Backlog, Path } from './path-faults.ts'
+import { VirtualPlatform } from './virtual-platform.ts'
+import { VirtualProcess } from './virtual-process.ts'
+import type { VirtualPromises } from './virtual-promises.ts'
+import type { VirtualRpc } from './virtual-rpc.ts'
 
 /**
  * Each start of a host gets its own range of RPC IDs, so that IDs are not reused after a restart.

@@ -3,7 +3,7 @@
  * an engine that delays each call before and after its effect. Reads can thus overtake each other
  * and writes, as behind a connection pool.
  */
-import { assertDefined } from '../../../../src/base/assert.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
 import {
   CorruptRowError,
   type Change,
@@ -11,14 +11,14 @@ import {
   type Entry,
   type PointInTimeScan,
   type Span,
-} from '../../../../src/base/storage.js'
+} from '../../../../src/base/storage.ts'
 import {
   addValueChecksum,
   ChecksummedStorage,
   stripValueChecksum,
-} from '../../../../src/features/kv/agent/checksummed-storage.js'
-import type { RowStore } from './row-store.js'
-import type { DiskDelay, VirtualStorage } from './virtual-storage.js'
+} from '../../../../src/features/kv/agent/checksummed-storage.ts'
+import type { RowStore } from './row-store.ts'
+import type { DiskDelay, VirtualStorage } from './virtual-storage.ts'
 
 /** What the engine returns for a corrupt row. Its checksum matches no key of a simulation. */
 const CORRUPT_VALUE = addValueChecksum(new Uint8Array(), new Uint8Array())

@@ -2,16 +2,16 @@
  * The simulator's platform for an agent. It collects the node's effects, which the simulator
  * performs at the end of the step, and passes the events to the agent at once, as `Driver` does.
  */
-import type { WriteFailure } from '../../../../src/agent/disk/disk-fault.js'
-import { DISK_STALL_TIMEOUT_MS } from '../../../../src/agent/disk/state-store.js'
-import { respondsOverUdp } from '../../../../src/agent/net/identity-check.js'
-import type { Platform, PlatformListener } from '../../../../src/agent/platform.js'
-import type { AgentClock } from '../../../../src/agent/system/clock.js'
-import { at } from '../../../../src/base/assert.js'
-import type { Address, Effect, Millis, Ticket } from '../../../../src/base/machine.js'
-import type { Node, NodeCommand, NodeEvent } from '../../../../src/node/node.js'
-import type { NodeEffects } from './timer-queue.js'
-import type { VirtualProcess } from './virtual-process.js'
+import type { WriteFailure } from '../../../../src/agent/disk/disk-fault.ts'
+import { DISK_STALL_TIMEOUT_MS } from '../../../../src/agent/disk/state-store.ts'
+import { respondsOverUdp } from '../../../../src/agent/net/identity-check.ts'
+import type { Platform, PlatformListener } from '../../../../src/agent/platform.ts'
+import type { AgentClock } from '../../../../src/agent/system/clock.ts'
+import { at } from '../../../../src/base/assert.ts'
+import type { Address, Effect, Millis, Ticket } from '../../../../src/base/machine.ts'
+import type { Node, NodeCommand, NodeEvent } from '../../../../src/node/node.ts'
+import type { NodeEffects } from './timer-queue.ts'
+import type { VirtualProcess } from './virtual-process.ts'
 
 type Effects = readonly Effect<NodeEvent>[]
 

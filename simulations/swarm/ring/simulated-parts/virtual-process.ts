@@ -2,11 +2,11 @@
  * The process environment of a simulated agent: clocks, timers and RPC. What async code sends is
  * deferred to the node's next step.
  */
-import type { AgentClock } from '../../../../src/agent/system/clock.js'
-import type { Address, Millis } from '../../../../src/base/machine.js'
-import { encodeDataFrame } from './frames.js'
-import { TimerQueue, type NodeEffects } from './timer-queue.js'
-import { VirtualRpc } from './virtual-rpc.js'
+import type { AgentClock } from '../../../../src/agent/system/clock.ts'
+import type { Address, Millis } from '../../../../src/base/machine.ts'
+import { encodeDataFrame } from './frames.ts'
+import { TimerQueue, type NodeEffects } from './timer-queue.ts'
+import { VirtualRpc } from './virtual-rpc.ts'
 
 export type StepAction = (step: NodeEffects, now: Millis) => void
 

@@ -1,15 +1,15 @@
 /** The disk of a simulated agent with the embedded store, with its delays and faults. */
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import type { Storage } from '../../../../src/base/storage.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import type { Storage } from '../../../../src/base/storage.ts'
 import type {
   DiskListeners,
   RowDisk,
-} from '../../../../src/features/kv/agent/data-plane-platform.js'
-import { StreamingJournal } from '../../../../src/features/kv/core/streaming/streaming-journal.js'
-import type { RowStore } from './row-store.js'
-import { SimulatedAgentStorage } from './virtual-engine.js'
-import type { VirtualProcess } from './virtual-process.js'
+} from '../../../../src/features/kv/agent/data-plane-platform.ts'
+import { StreamingJournal } from '../../../../src/features/kv/core/streaming/streaming-journal.ts'
+import type { RowStore } from './row-store.ts'
+import { SimulatedAgentStorage } from './virtual-engine.ts'
+import type { VirtualProcess } from './virtual-process.ts'
 import {
   createDiskFullError,
   VirtualStorage,
@@ -17,7 +17,7 @@ import {
   type EngineLimits,
   type StorageDelays,
   type StorageObserver,
-} from './virtual-storage.js'
+} from './virtual-storage.ts'
 
 /** One in this many reads waits for the disk. */
 const CACHE_MISS_ONE_IN = 8

@@ -3,25 +3,25 @@
  * control. As in an agent, calls to a node share one connection per lane. An ordered lane does not
  * wait for a replaced connection, so the order of channels must not rest on that.
  */
-import { Reader } from '../../../../src/base/bytes.js'
-import { getOrCompute } from '../../../../src/base/cache.js'
-import type { LinkObserver } from '../../../../src/base/link-observer.js'
-import type { Address, Millis } from '../../../../src/base/machine.js'
+import { Reader } from '../../../../src/base/bytes.ts'
+import { getOrCompute } from '../../../../src/base/cache.ts'
+import type { LinkObserver } from '../../../../src/base/link-observer.ts'
+import type { Address, Millis } from '../../../../src/base/machine.ts'
 import {
   PendingCalls,
   type PendingCall,
-} from '../../../../src/features/common/core/rpc/pending-calls.js'
-import { openResumableStream } from '../../../../src/features/common/core/rpc/resumable-stream.js'
+} from '../../../../src/features/common/core/rpc/pending-calls.ts'
+import { openResumableStream } from '../../../../src/features/common/core/rpc/resumable-stream.ts'
 import {
   decodeRpcRejection,
   encodeRpcRejection,
-} from '../../../../src/features/common/core/rpc/rpc-rejection.js'
-import { StallWatch } from '../../../../src/features/common/core/rpc/stall-watch.js'
-import type { ServiceClock } from '../../../../src/base/timers.js'
-import { RpcError, unknownMethodError } from '../../../../src/base/rpc.js'
-import type { CallOptions, StreamChunk, Rpc, Service } from '../../../../src/base/rpc.js'
-import { getFrameWriter } from './frames.js'
-import { OPEN_PATH, type Backlog, type Path } from './path-faults.js'
+} from '../../../../src/features/common/core/rpc/rpc-rejection.ts'
+import { StallWatch } from '../../../../src/features/common/core/rpc/stall-watch.ts'
+import type { ServiceClock } from '../../../../src/base/timers.ts'
+import { RpcError, unknownMethodError } from '../../../../src/base/rpc.ts'
+import type { CallOptions, StreamChunk, Rpc, Service } from '../../../../src/base/rpc.ts'
+import { getFrameWriter } from './frames.ts'
+import { OPEN_PATH, type Backlog, type Path } from './path-faults.ts'
 
 /** The maximum number of chunks that are sent but not yet consumed. */
 const STREAM_WINDOW_CHUNKS = 2

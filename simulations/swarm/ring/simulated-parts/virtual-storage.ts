@@ -3,12 +3,12 @@
  * Writes in flight during a crash have no effect. A failed write takes effect with the next write
  * or start, as if replayed from LevelDB's log.
  */
-import type { Millis } from '../../../../src/base/machine.js'
+import type { Millis } from '../../../../src/base/machine.ts'
 import {
   WATERMARK_KEYS_SPAN,
   decodeWatermarkStep,
-} from '../../../../src/features/kv/core/store/repair-watermarks.js'
-import { Digester } from '../../../../src/features/kv/core/digester.js'
+} from '../../../../src/features/kv/core/store/repair-watermarks.ts'
+import { Digester } from '../../../../src/features/kv/core/digester.ts'
 import {
   CorruptRowError,
   MAX_STORAGE_KEY_BYTES,
@@ -18,9 +18,9 @@ import {
   type Entry,
   type Span,
   type Storage,
-} from '../../../../src/base/storage.js'
-import type { Logged, Position, Wal } from '../../../../src/features/kv/core/wal.js'
-import type { LogRecords, RowStore } from './row-store.js'
+} from '../../../../src/base/storage.ts'
+import type { Logged, Position, Wal } from '../../../../src/features/kv/core/wal.ts'
+import type { LogRecords, RowStore } from './row-store.ts'
 
 /** Small, so that the few rows of a run still need several batches. */
 const SCAN_BATCH_ROWS = 4

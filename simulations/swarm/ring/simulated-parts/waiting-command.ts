@@ -3,14 +3,14 @@
  * would send. It polls only when the agent's record changes, so it adds no timer to a run.
  */
 import * as v from 'valibot'
-import { createMovesReport } from '../../../../src/agent/api/moves-report.js'
-import { toRecordJson } from '../../../../src/agent/api/record-stream.js'
-import { changeSchemas } from '../../../../src/client/change-schemas.js'
-import { ChangeTracker } from '../../../../src/client/change-tracker.js'
-import type { Decommission } from '../../../../src/cluster/change-request.js'
-import { findChangeState } from '../../../../src/reports/change-state.js'
-import type { VirtualHost } from '../../../engine/host.js'
-import { VirtualAgent } from './virtual-agent.js'
+import { createMovesReport } from '../../../../src/agent/api/moves-report.ts'
+import { toRecordJson } from '../../../../src/agent/api/record-stream.ts'
+import { changeSchemas } from '../../../../src/client/change-schemas.ts'
+import { ChangeTracker } from '../../../../src/client/change-tracker.ts'
+import type { Decommission } from '../../../../src/cluster/change-request.ts'
+import { findChangeState } from '../../../../src/reports/change-state.ts'
+import type { VirtualHost } from '../../../engine/host.ts'
+import { VirtualAgent } from './virtual-agent.ts'
 
 export class WaitingCommand {
   readonly host: VirtualHost

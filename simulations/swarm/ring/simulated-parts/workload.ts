@@ -1,9 +1,9 @@
 /** The load of the simulated clients, and the random choice of their operations. */
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import type { Random } from '../../../../src/base/random.js'
-import { MIN_DIGESTED_VERSION_BYTES } from '../../../../src/features/kv/core/requests/digest-reads.js'
-import type { Fence } from '../../../../src/features/kv/core/version.js'
+import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import type { Random } from '../../../../src/base/random.ts'
+import { MIN_DIGESTED_VERSION_BYTES } from '../../../../src/features/kv/core/requests/digest-reads.ts'
+import type { Fence } from '../../../../src/features/kv/core/version.ts'
 
 export interface Workload {
   readonly clients: number

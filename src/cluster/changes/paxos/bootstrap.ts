@@ -9,28 +9,28 @@
  * not voted. With each round that passes without a ring, one more node does the same. The other
  * voters ask only the first node, to learn whether their record was rejected.
  */
-import { NEVER, type Millis, type Ticket } from '../../../base/machine.js'
-import { getBackoffFactor } from '../../../base/timers.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { WIRE_NUMBER_LIMIT } from '../../../gossip/wire/member-update.js'
+import { NEVER, type Millis, type Ticket } from '../../../base/machine.ts'
+import { getBackoffFactor } from '../../../base/timers.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { WIRE_NUMBER_LIMIT } from '../../../gossip/wire/member-update.ts'
 import {
   encodeBootstrapVote,
   MAX_REJECTED_BOOTSTRAPS,
   ringKeys,
   type BootstrapVote,
-} from '../wire/durable-ring.js'
-import { judgeBootstrap, type BootstrapFact } from '../../bootstrap-verdict.js'
-import { createJoiningNode, type JoiningNode } from '../../change-request.js'
-import type { Peers } from '../state/peers.js'
-import { checkFirstRecordSize, createFirstRecord } from '../../plan/first-record.js'
-import { rejectOperation, type OperationRejection } from '../../plan/step.js'
-import type { RecordMember } from '../../record/record.js'
-import { decodeRecord, type EncodedRecord } from '../../record/record-codec.js'
-import { nextCount, sameBytes } from '../../record/fields.js'
-import type { RecordDigest } from '../../record/digest.js'
-import { BASE_FEATURE_LEVEL } from '../../record/features.js'
-import type { RingOutbox } from '../state/ring-outbox.js'
-import type { RingEvidence } from './ring-evidence.js'
+} from '../wire/durable-ring.ts'
+import { judgeBootstrap, type BootstrapFact } from '../../bootstrap-verdict.ts'
+import { createJoiningNode, type JoiningNode } from '../../change-request.ts'
+import type { Peers } from '../state/peers.ts'
+import { checkFirstRecordSize, createFirstRecord } from '../../plan/first-record.ts'
+import { rejectOperation, type OperationRejection } from '../../plan/step.ts'
+import type { RecordMember } from '../../record/record.ts'
+import { decodeRecord, type EncodedRecord } from '../../record/record-codec.ts'
+import { nextCount, sameBytes } from '../../record/fields.ts'
+import type { RecordDigest } from '../../record/digest.ts'
+import { BASE_FEATURE_LEVEL } from '../../record/features.ts'
+import type { RingOutbox } from '../state/ring-outbox.ts'
+import type { RingEvidence } from './ring-evidence.ts'
 
 interface BootstrapTimings {
   /** How long all expected nodes must have been up before one of them requests votes. */

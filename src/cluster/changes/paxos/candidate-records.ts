@@ -4,26 +4,26 @@
  * confirm, directly or by gossip, that they have it. This does not protect against forgery:
  * Byzantine faults are out of scope.
  */
-import { assert } from '../../../base/assert.js'
-import { BoundedMap } from '../../../base/bounded-map.js'
-import type { Millis } from '../../../base/machine.js'
-import { RetryTimer, RETRY_SLOWDOWN_FACTOR } from '../../../base/timers.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { Peers } from '../state/peers.js'
-import type { RecordDigest } from '../../record/digest.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
+import { assert } from '../../../base/assert.ts'
+import { BoundedMap } from '../../../base/bounded-map.ts'
+import type { Millis } from '../../../base/machine.ts'
+import { RetryTimer, RETRY_SLOWDOWN_FACTOR } from '../../../base/timers.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { Peers } from '../state/peers.ts'
+import type { RecordDigest } from '../../record/digest.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
 import {
   isVoter,
   majority,
   getRingVoters,
   type RecordMember,
   type RingRecord,
-} from '../../record/record.js'
-import type { UnconfirmedRecord } from '../../ring-event.js'
-import type { RingOutbox } from '../state/ring-outbox.js'
-import type { RingMessageHeader } from '../wire/message.js'
-import { listRecordHolders } from './record-sources.js'
-import type { RingDeps } from '../state/ring-deps.js'
+} from '../../record/record.ts'
+import type { UnconfirmedRecord } from '../../ring-event.ts'
+import type { RingOutbox } from '../state/ring-outbox.ts'
+import type { RingMessageHeader } from '../wire/message.ts'
+import { listRecordHolders } from './record-sources.ts'
+import type { RingDeps } from '../state/ring-deps.ts'
 
 /**
  * Rounds of confirmation requests for a candidate. After that, the voters that are up decide, and a

@@ -8,13 +8,13 @@
  * Nothing is retried here. The protocol that sent the message repeats it after a timeout, possibly
  * from another node, and a stalled transfer of the same body then resumes where it stopped.
  */
-import { BoundedMap } from '../../../base/bounded-map.js'
-import type { Address, Millis } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { digestHex, type RecordDigest } from '../../record/digest.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
-import { getSizeThresholds } from '../../record/size-thresholds.js'
-import type { RingOutbox } from '../state/ring-outbox.js'
+import { BoundedMap } from '../../../base/bounded-map.ts'
+import type { Address, Millis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { digestHex, type RecordDigest } from '../../record/digest.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
+import { getSizeThresholds } from '../../record/size-thresholds.ts'
+import type { RingOutbox } from '../state/ring-outbox.ts'
 import {
   CHUNK_BYTES,
   decodeRingMessageBody,
@@ -23,7 +23,7 @@ import {
   type RingMessageBody,
   type RingMessageHeader,
   type RingMessageOf,
-} from '../wire/message.js'
+} from '../wire/message.ts'
 
 /** Limits on transfers in each direction. The oldest is dropped first. */
 const MAX_OUTGOING_BODIES = 8

@@ -2,12 +2,12 @@
  * Converts between messages that contain whole records and their equivalents with deltas. Paxos
  * and the learner see whole records only.
  */
-import { applyDelta, computeDelta, type RecordDelta } from '../../record/delta.js'
-import type { RecordDigest } from '../../record/digest.js'
-import { MAX_RECORD_BYTES } from '../../record/fields.js'
-import { decodeRecord, findDecodedRecord, type EncodedRecord } from '../../record/record-codec.js'
-import type { RecordLog } from '../state/log.js'
-import { MAX_MESSAGE_RECORDS, type RingMessageBody } from '../wire/message.js'
+import { applyDelta, computeDelta, type RecordDelta } from '../../record/delta.ts'
+import type { RecordDigest } from '../../record/digest.ts'
+import { MAX_RECORD_BYTES } from '../../record/fields.ts'
+import { decodeRecord, findDecodedRecord, type EncodedRecord } from '../../record/record-codec.ts'
+import type { RecordLog } from '../state/log.ts'
+import { MAX_MESSAGE_RECORDS, type RingMessageBody } from '../wire/message.ts'
 
 /** The last delta computed for each target, since a record is sent to many nodes. */
 const deltaCache = new WeakMap<

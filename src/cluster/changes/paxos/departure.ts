@@ -3,11 +3,11 @@
  * voters, and so choose their last record among themselves. If they stopped at once, the remaining
  * members might never learn that record, and would have no quorum under the previous one.
  */
-import type { HostId } from '../../../gossip/identity.js'
-import type { Peers } from '../state/peers.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
-import { findBannedNode, getRingVoters, majority, type RingRecord } from '../../record/record.js'
-import type { RingDeps } from '../state/ring-deps.js'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { Peers } from '../state/peers.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
+import { findBannedNode, getRingVoters, majority, type RingRecord } from '../../record/record.ts'
+import type { RingDeps } from '../state/ring-deps.ts'
 
 export class Departure {
   private readonly self: HostId

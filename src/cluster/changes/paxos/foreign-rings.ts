@@ -1,6 +1,6 @@
 /** The other rings with the same cluster name that this node has met. */
-import { NEVER, type Address, type Millis } from '../../../base/machine.js'
-import type { Peers } from '../state/peers.js'
+import { NEVER, type Address, type Millis } from '../../../base/machine.ts'
+import type { Peers } from '../state/peers.ts'
 
 /** Limit on remembered foreign rings. Further ones are ignored. */
 const MAX_FOREIGN_RINGS = 64

@@ -2,14 +2,14 @@
  * Fetches earlier ring records. A node that is new or was down for long has only the latest one.
  * Each earlier record is verified by its digest, so any member may send them.
  */
-import { NEVER, type Millis } from '../../../base/machine.js'
-import type { Random } from '../../../base/random.js'
-import { RetryTimer } from '../../../base/timers.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { decodeRecord } from '../../record/record-codec.js'
-import type { RecordLog } from '../state/log.js'
-import { listPresentRingPeers, pickOtherPeer } from './record-sources.js'
-import type { RingDeps } from '../state/ring-deps.js'
+import { NEVER, type Millis } from '../../../base/machine.ts'
+import type { Random } from '../../../base/random.ts'
+import { RetryTimer } from '../../../base/timers.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { decodeRecord } from '../../record/record-codec.ts'
+import type { RecordLog } from '../state/log.ts'
+import { listPresentRingPeers, pickOtherPeer } from './record-sources.ts'
+import type { RingDeps } from '../state/ring-deps.ts'
 
 /**
  * Requests for an earlier record before this node assumes that no member still has it. While no

@@ -17,33 +17,33 @@
  * loses data (scylladb/scylladb issue 6088). A bootstrapping node accepts the record that it voted
  * for from any node.
  */
-import { assert, at } from '../../../base/assert.js'
-import { NEVER, type Millis } from '../../../base/machine.js'
-import type { Random } from '../../../base/random.js'
-import { getBackoffFactor, RetryTimer, RETRY_SLOWDOWN_FACTOR } from '../../../base/timers.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { Peers } from '../state/peers.js'
-import { listsAllBansSince } from '../../plan/move-effects.js'
-import { NO_DIGEST, type RecordDigest } from '../../record/digest.js'
-import { decodeRecord, type EncodedRecord } from '../../record/record-codec.js'
+import { assert, at } from '../../../base/assert.ts'
+import { NEVER, type Millis } from '../../../base/machine.ts'
+import type { Random } from '../../../base/random.ts'
+import { getBackoffFactor, RetryTimer, RETRY_SLOWDOWN_FACTOR } from '../../../base/timers.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { Peers } from '../state/peers.ts'
+import { listsAllBansSince } from '../../plan/move-effects.ts'
+import { NO_DIGEST, type RecordDigest } from '../../record/digest.ts'
+import { decodeRecord, type EncodedRecord } from '../../record/record-codec.ts'
 import {
   findNamedNode,
   getClusterId,
   findRingMember,
   type RingRecord,
-} from '../../record/record.js'
-import type { UnsupportedLevel } from '../../ring-event.js'
-import type { RingOutbox } from '../state/ring-outbox.js'
-import type { RingBootstrap } from './bootstrap.js'
-import { CandidateRecords } from './candidate-records.js'
-import { expandRecordDeltas } from './delta-messages.js'
-import { ForeignRings } from './foreign-rings.js'
-import { HistoryFetcher } from './history-fetcher.js'
-import { isHashChain, type RecordLog } from '../state/log.js'
-import type { RingMessageHeader, RingMessageOf } from '../wire/message.js'
-import { listPresentRingPeers, listRecordHolders, pickOtherPeer } from './record-sources.js'
-import type { RingAcceptor } from './ring-acceptor.js'
-import type { RingDeps } from '../state/ring-deps.js'
+} from '../../record/record.ts'
+import type { UnsupportedLevel } from '../../ring-event.ts'
+import type { RingOutbox } from '../state/ring-outbox.ts'
+import type { RingBootstrap } from './bootstrap.ts'
+import { CandidateRecords } from './candidate-records.ts'
+import { expandRecordDeltas } from './delta-messages.ts'
+import { ForeignRings } from './foreign-rings.ts'
+import { HistoryFetcher } from './history-fetcher.ts'
+import { isHashChain, type RecordLog } from '../state/log.ts'
+import type { RingMessageHeader, RingMessageOf } from '../wire/message.ts'
+import { listPresentRingPeers, listRecordHolders, pickOtherPeer } from './record-sources.ts'
+import type { RingAcceptor } from './ring-acceptor.ts'
+import type { RingDeps } from '../state/ring-deps.ts'
 
 /** Requests without progress after which this node doubts that any peer has the later epoch. */
 const MAX_CATCH_UP_ATTEMPTS = 6

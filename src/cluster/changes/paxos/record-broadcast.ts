@@ -3,18 +3,18 @@
  * that are behind. A push is never repeated: a member that misses it learns of the epoch by gossip,
  * and fetches the record.
  */
-import type { Address } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { Peers } from '../state/peers.js'
-import { NO_DIGEST, type RecordDigest } from '../../record/digest.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
-import type { RingRecord, RecordMember } from '../../record/record.js'
-import { findMoveParticipants } from '../streaming/acks.js'
-import { createDeltasAfter } from './delta-messages.js'
-import type { Learner } from './learner.js'
-import type { RecordLog } from '../state/log.js'
-import { usesMemberGroups, findRelay, getMemberGroup, listRelays } from '../state/member-groups.js'
-import type { RingDeps } from '../state/ring-deps.js'
+import type { Address } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { Peers } from '../state/peers.ts'
+import { NO_DIGEST, type RecordDigest } from '../../record/digest.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
+import type { RingRecord, RecordMember } from '../../record/record.ts'
+import { findMoveParticipants } from '../streaming/acks.ts'
+import { createDeltasAfter } from './delta-messages.ts'
+import type { Learner } from './learner.ts'
+import type { RecordLog } from '../state/log.ts'
+import { usesMemberGroups, findRelay, getMemberGroup, listRelays } from '../state/member-groups.ts'
+import type { RingDeps } from '../state/ring-deps.ts'
 
 /** How many members a proposer sends a newly chosen record to, besides the relays. */
 const MAX_BROADCAST_RECIPIENTS = 128

@@ -1,8 +1,8 @@
 /** Chooses the peers from which this node fetches ring records. */
-import type { Random } from '../../../base/random.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { Peers } from '../state/peers.js'
-import type { RecordDigest } from '../../record/digest.js'
+import type { Random } from '../../../base/random.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { Peers } from '../state/peers.ts'
+import type { RecordDigest } from '../../record/digest.ts'
 
 /** Returns the other nodes that are up and have a record of this ring. */
 export function listPresentRingPeers(

@@ -7,21 +7,21 @@
  * no part in ballots. A node whose disk was rolled back (a stale disk) has lost promises, and never
  * votes again; `../stale-disks/stale-disk-check.ts` detects that.
  */
-import { assert } from '../../../base/assert.js'
-import type { Ticket } from '../../../base/machine.js'
-import { encodeUtf8 } from '../../../base/utf8.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { NO_AUTHOR } from '../../change-request.js'
-import { digestHex } from '../../record/digest.js'
-import type { RingOutbox } from '../state/ring-outbox.js'
+import { assert } from '../../../base/assert.ts'
+import type { Ticket } from '../../../base/machine.ts'
+import { encodeUtf8 } from '../../../base/utf8.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { NO_AUTHOR } from '../../change-request.ts'
+import { digestHex } from '../../record/digest.ts'
+import type { RingOutbox } from '../state/ring-outbox.ts'
 import {
   createEmptyAcceptorState,
   encodeAcceptorState,
   ringKeys,
   type RestoredRing,
   type RingAcceptorState,
-} from '../wire/durable-ring.js'
-import type { Ballot, RingMessageBody } from '../wire/message.js'
+} from '../wire/durable-ring.ts'
+import type { Ballot, RingMessageBody } from '../wire/message.ts'
 
 /** Whether `a` is higher than `b`. Ballots are ordered by round, then by host ID. */
 export function isHigherBallot(a: Ballot, b: Ballot): boolean {

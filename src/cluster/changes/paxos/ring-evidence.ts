@@ -6,10 +6,10 @@
  * A ring of which only ephemeral members were seen does not count: it ends with their processes,
  * and the node that remains must be able to bootstrap the next one.
  */
-import type { RingDeps } from '../state/ring-deps.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { ClusterIdentity } from '../../../gossip/wire/cluster-identity.js'
-import { ringKeys } from '../wire/durable-ring.js'
+import type { RingDeps } from '../state/ring-deps.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { ClusterIdentity } from '../../../gossip/wire/cluster-identity.ts'
+import { ringKeys } from '../wire/durable-ring.ts'
 
 export type GossipRingEvidence = Pick<ClusterIdentity, 'hasSeenRing'>
 

@@ -6,14 +6,14 @@
  * pass a validation round before phase 2. For example, if A proposes to remove D, but B and C can
  * still reach D and object, no acceptor stores the value and no later ballot can adopt it.
  */
-import { assert } from '../../../base/assert.js'
-import { NEVER, type Millis } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { PlannerInputs } from '../../plan/plan.js'
-import { sameBytes } from '../../record/fields.js'
-import { isQuorum, majority } from '../../record/record.js'
-import type { AcceptedRecord, Ballot, RingMessageBody } from '../wire/message.js'
-import { isHigherBallot, toValidationBallot, isSameBallot } from './ring-acceptor.js'
+import { assert } from '../../../base/assert.ts'
+import { NEVER, type Millis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { PlannerInputs } from '../../plan/plan.ts'
+import { sameBytes } from '../../record/fields.ts'
+import { isQuorum, majority } from '../../record/record.ts'
+import type { AcceptedRecord, Ballot, RingMessageBody } from '../wire/message.ts'
+import { isHigherBallot, toValidationBallot, isSameBallot } from './ring-acceptor.ts'
 
 export interface Proposal {
   readonly value: Uint8Array

@@ -3,19 +3,19 @@
  * do not fit on a disk. An operator's change goes ahead with a warning. An automatic one does not
  * start, because no operator would read that warning.
  */
-import { BoundedMap } from '../../../base/bounded-map.js'
-import { getOrCompute } from '../../../base/cache.js'
-import { compareNatural } from '../../../base/natural-order.js'
-import { formatBytes } from '../../../base/quantity.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { createChangeRequest, NO_AUTHOR, type RingChange } from '../../change-request.js'
-import { listShortages } from '../../plan/shortages.js'
-import { getJoiningHosts, getLeavingHosts } from '../../record/batch.js'
-import { describeReason } from '../../record/reason-text.js'
-import { getNodeName, type RingRecord } from '../../record/record.js'
-import { estimateIncomingBytes, listNewMoves } from './dry-run.js'
-import type { MemberLoad } from '../wire/load-metadata.js'
-import { previewAfterMoves } from './preview.js'
+import { BoundedMap } from '../../../base/bounded-map.ts'
+import { getOrCompute } from '../../../base/cache.ts'
+import { compareNatural } from '../../../base/natural-order.ts'
+import { formatBytes } from '../../../base/quantity.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { createChangeRequest, NO_AUTHOR, type RingChange } from '../../change-request.ts'
+import { listShortages } from '../../plan/shortages.ts'
+import { getJoiningHosts, getLeavingHosts } from '../../record/batch.ts'
+import { describeReason } from '../../record/reason-text.ts'
+import { getNodeName, type RingRecord } from '../../record/record.ts'
+import { estimateIncomingBytes, listNewMoves } from './dry-run.ts'
+import type { MemberLoad } from '../wire/load-metadata.ts'
+import { previewAfterMoves } from './preview.ts'
 
 /** The API returns this as JSON, so the field names and codes are frozen. */
 export type ChangeRisk = { readonly what: string } & (

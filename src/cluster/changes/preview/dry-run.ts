@@ -1,20 +1,20 @@
 /** Computes the figures of a dry run: the resulting ownership, and the data to be streamed. */
-import { at } from '../../../base/assert.js'
-import { getOrCompute } from '../../../base/cache.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { getPlacement, type Placement } from '../../../ring/placement.js'
-import { aggregateFlows, buildNodePlans, mergeFlows, type Flow } from '../../../ring/plan.js'
-import { listImportedRanges } from '../../../ring/prefill.js'
-import { rangeFraction } from '../../../ring/range.js'
-import { simpleStrategy, type Replication } from '../../../ring/replication.js'
-import { Ring } from '../../../ring/ring.js'
-import { computeTransfers, type Transfer } from '../../../ring/transfer.js'
-import { computeMoveRefills } from '../../plan/affected-ranges.js'
+import { at } from '../../../base/assert.ts'
+import { getOrCompute } from '../../../base/cache.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { getPlacement, type Placement } from '../../../ring/placement.ts'
+import { aggregateFlows, buildNodePlans, mergeFlows, type Flow } from '../../../ring/plan.ts'
+import { listImportedRanges } from '../../../ring/prefill.ts'
+import { rangeFraction } from '../../../ring/range.ts'
+import { simpleStrategy, type Replication } from '../../../ring/replication.ts'
+import { Ring } from '../../../ring/ring.ts'
+import { computeTransfers, type Transfer } from '../../../ring/transfer.ts'
+import { computeMoveRefills } from '../../plan/affected-ranges.ts'
 import {
   getBalancedOwnership,
   getBalancedFairShares,
   type OwnershipBasis,
-} from '../../plan/balanced-ownership.js'
+} from '../../plan/balanced-ownership.ts'
 import {
   getRingChanges,
   findBalanceKeyspace,
@@ -23,15 +23,15 @@ import {
   applyRingChanges,
   ringAfterMove,
   getTokenRing,
-} from '../../plan/layout.js'
+} from '../../plan/layout.ts'
 import {
   getNodeName,
   type Move,
   type RecordKeyspace,
   type RingRecord,
-} from '../../record/record.js'
-import type { MemberLoad } from '../wire/load-metadata.js'
-import { estimateKeyspaceBytes, type KeyspaceBytes } from './keyspace-sizes.js'
+} from '../../record/record.ts'
+import type { MemberLoad } from '../wire/load-metadata.ts'
+import { estimateKeyspaceBytes, type KeyspaceBytes } from './keyspace-sizes.ts'
 
 /** The result of a dry run. The API returns it as JSON, so the field names are frozen. */
 export interface ChangePreview {

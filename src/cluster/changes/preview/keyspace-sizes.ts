@@ -1,11 +1,11 @@
 /** Estimates the size of each keyspace from the loads that the nodes gossip. */
-import { at } from '../../../base/assert.js'
-import { memoize } from '../../../base/cache.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { getOwnership } from '../../../ring/ownership.js'
-import type { Placement } from '../../../ring/placement.js'
-import type { RecordKeyspace } from '../../record/record.js'
-import { hashKeyspace, type MemberLoad } from '../wire/load-metadata.js'
+import { at } from '../../../base/assert.ts'
+import { memoize } from '../../../base/cache.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { getOwnership } from '../../../ring/ownership.ts'
+import type { Placement } from '../../../ring/placement.ts'
+import type { RecordKeyspace } from '../../record/record.ts'
+import { hashKeyspace, type MemberLoad } from '../wire/load-metadata.ts'
 
 /** The bytes in one full replica of each keyspace. */
 export type KeyspaceBytes = ReadonlyMap<RecordKeyspace, number>

@@ -16,16 +16,16 @@
  *
  * The order of the queue plays no part in this.
  */
-import type { HostId } from '../../../gossip/identity.js'
-import { getRemovedHosts, type ChangeRequest } from '../../change-request.js'
-import { findRequiredGoneNodes } from '../../plan/barriers.js'
-import { NO_ACKS, planWithAllAcks } from '../../plan/plan.js'
-import { isDecided } from '../../plan/record-draft.js'
-import { encodeRecord } from '../../record/record-codec.js'
-import type { Move, RingRecord } from '../../record/record.js'
-import type { HostPredicate } from '../../plan/step.js'
-import { listNewMoves } from './dry-run.js'
-import { findMembersPendingRemoval } from './removal-prediction.js'
+import type { HostId } from '../../../gossip/identity.ts'
+import { getRemovedHosts, type ChangeRequest } from '../../change-request.ts'
+import { findRequiredGoneNodes } from '../../plan/barriers.ts'
+import { NO_ACKS, planWithAllAcks } from '../../plan/plan.ts'
+import { isDecided } from '../../plan/record-draft.ts'
+import { encodeRecord } from '../../record/record-codec.ts'
+import type { Move, RingRecord } from '../../record/record.ts'
+import type { HostPredicate } from '../../plan/step.ts'
+import { listNewMoves } from './dry-run.ts'
+import { findMembersPendingRemoval } from './removal-prediction.ts'
 
 interface DoomedMove {
   readonly move: Move

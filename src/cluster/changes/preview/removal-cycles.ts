@@ -2,21 +2,21 @@
  * Removals and replacements of dead nodes can each need the other's nodes to stream, and would then
  * wait for each other forever. Only one removal of all those nodes can complete.
  */
-import type { AdvisedStep } from '../../../base/advice.js'
-import { sortUnique } from '../../../base/sort-unique.js'
-import type { HostId } from '../../../gossip/identity.js'
+import type { AdvisedStep } from '../../../base/advice.ts'
+import { sortUnique } from '../../../base/sort-unique.ts'
+import type { HostId } from '../../../gossip/identity.ts'
 import {
   createChangeRequest,
   getRemovedHosts,
   NO_AUTHOR,
   type NodeRemoval,
   type RingChange,
-} from '../../change-request.js'
-import { findRingMember, type RingRecord } from '../../record/record.js'
-import { buildDatacenterRemovalCommand, buildRemoveCommand } from '../../recovery-advice.js'
-import type { HostPredicate } from '../../plan/step.js'
-import { findAwaitedNodes } from './preview.js'
-import { predictRemovalRejection } from './removal-prediction.js'
+} from '../../change-request.ts'
+import { findRingMember, type RingRecord } from '../../record/record.ts'
+import { buildDatacenterRemovalCommand, buildRemoveCommand } from '../../recovery-advice.ts'
+import type { HostPredicate } from '../../plan/step.ts'
+import { findAwaitedNodes } from './preview.ts'
+import { predictRemovalRejection } from './removal-prediction.ts'
 
 interface RemovalCycle {
   /** The pending changes that the new one would wait for, and that wait for it. */

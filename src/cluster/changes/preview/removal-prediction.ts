@@ -3,15 +3,15 @@
  * queued behind a movement that needs its nodes, the planner only defers it. The voters roll that
  * movement back to make way, which must not happen for a request that is then rejected.
  */
-import { getOrCompute } from '../../../base/cache.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { getRemovedHosts, type ChangeRequest } from '../../change-request.js'
-import { planRemoval, planReplacement } from '../../plan/membership.js'
-import { NO_ACKS } from '../../plan/plan.js'
-import { cannotCompleteWithout, isIrrevocable } from '../../plan/barriers.js'
-import { completeMove, revertMove } from '../../plan/move-effects.js'
-import type { HostPredicate, PlannerRejection, RequestDecision } from '../../plan/step.js'
-import type { Move, RingRecord } from '../../record/record.js'
+import { getOrCompute } from '../../../base/cache.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { getRemovedHosts, type ChangeRequest } from '../../change-request.ts'
+import { planRemoval, planReplacement } from '../../plan/membership.ts'
+import { NO_ACKS } from '../../plan/plan.ts'
+import { cannotCompleteWithout, isIrrevocable } from '../../plan/barriers.ts'
+import { completeMove, revertMove } from '../../plan/move-effects.ts'
+import type { HostPredicate, PlannerRejection, RequestDecision } from '../../plan/step.ts'
+import type { Move, RingRecord } from '../../record/record.ts'
 
 /**
  * By record, then by request ID and the movements that would be rolled back. The voters need a

@@ -4,20 +4,20 @@
  * such requests have started, and their nodes have reported the level that they support now. A node
  * that asks to join by itself repeats its request with its present level.
  */
-import { createAdvice } from '../../../base/advice.js'
-import { BUILD_METADATA_KEY } from '../../../base/metadata-keys.js'
+import { createAdvice } from '../../../base/advice.ts'
+import { BUILD_METADATA_KEY } from '../../../base/metadata-keys.ts'
 import {
   describeChange,
   getJoiningNode,
   type ChangeRequest,
   type RingChange,
-} from '../../change-request.js'
-import type { BlockedChange } from '../../plan/planner-result.js'
-import { createCommandStep } from '../../plan/step.js'
-import { describeWait } from '../../plan/wait-reasons.js'
-import type { RecordMember, RingRecord } from '../../record/record.js'
-import type { Peers } from '../state/peers.js'
-import { decodeBuild } from '../wire/build-metadata.js'
+} from '../../change-request.ts'
+import type { BlockedChange } from '../../plan/planner-result.ts'
+import { createCommandStep } from '../../plan/step.ts'
+import { describeWait } from '../../plan/wait-reasons.ts'
+import type { RecordMember, RingRecord } from '../../record/record.ts'
+import type { Peers } from '../state/peers.ts'
+import { decodeBuild } from '../wire/build-metadata.ts'
 
 /**
  * Returns what an upgrade waits for; undefined for any other change.

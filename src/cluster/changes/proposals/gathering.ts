@@ -5,14 +5,14 @@
  *
  * Voters need not agree on this choice, because a proposal carries the requests that it decides.
  */
-import type { Millis } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { getJoiningNode, type ChangeRequest } from '../../change-request.js'
-import { parseClusterSettings } from '../../cluster-settings.js'
-import { createBatchGrouping, isBatchable } from '../../plan/batches.js'
-import type { BlockedChange } from '../../plan/planner-result.js'
-import { describeWait, type WaitReason } from '../../plan/wait-reasons.js'
-import type { RingRecord } from '../../record/record.js'
+import type { Millis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { getJoiningNode, type ChangeRequest } from '../../change-request.ts'
+import { parseClusterSettings } from '../../cluster-settings.ts'
+import { createBatchGrouping, isBatchable } from '../../plan/batches.ts'
+import type { BlockedChange } from '../../plan/planner-result.ts'
+import { describeWait, type WaitReason } from '../../plan/wait-reasons.ts'
+import type { RingRecord } from '../../record/record.ts'
 
 /** Half the decisions that a record remembers, so that one batch does not expire other requests. */
 export const MAX_BATCH_NODES = 128

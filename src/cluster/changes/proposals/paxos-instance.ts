@@ -3,28 +3,28 @@
  * the proposer, once the sender and this node have the same current record, and acts on the outcome
  * of this node's ballots.
  */
-import { assert } from '../../../base/assert.js'
-import type { Address, Millis } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { digestHex } from '../../record/digest.js'
+import { assert } from '../../../base/assert.ts'
+import type { Address, Millis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { digestHex } from '../../record/digest.ts'
 import {
   decodeRecord,
   exceedsDecoderLimits,
   type EncodedRecord,
-} from '../../record/record-codec.js'
-import type { RingOutbox } from '../state/ring-outbox.js'
-import { expandPaxosMessage } from '../paxos/delta-messages.js'
-import type { Learner } from '../paxos/learner.js'
-import { UPGRADE_REQUIRED_MESSAGE } from '../paxos/learner.js'
-import type { RecordLog } from '../state/log.js'
-import type { ReceivedMessage, RingMessageBody, RingMessage } from '../wire/message.js'
-import type { ProposalValidator } from './proposal-validator.js'
-import type { Proposals } from './proposals.js'
-import type { RecordDistributor } from '../paxos/record-broadcast.js'
-import type { RingAcceptor } from '../paxos/ring-acceptor.js'
-import type { StaleDiskCheck } from '../stale-disks/stale-disk-check.js'
-import type { RingProposer } from '../paxos/ring-proposer.js'
-import { type BallotOutcome } from '../paxos/ring-proposer.js'
+} from '../../record/record-codec.ts'
+import type { RingOutbox } from '../state/ring-outbox.ts'
+import { expandPaxosMessage } from '../paxos/delta-messages.ts'
+import type { Learner } from '../paxos/learner.ts'
+import { UPGRADE_REQUIRED_MESSAGE } from '../paxos/learner.ts'
+import type { RecordLog } from '../state/log.ts'
+import type { ReceivedMessage, RingMessageBody, RingMessage } from '../wire/message.ts'
+import type { ProposalValidator } from './proposal-validator.ts'
+import type { Proposals } from './proposals.ts'
+import type { RecordDistributor } from '../paxos/record-broadcast.ts'
+import type { RingAcceptor } from '../paxos/ring-acceptor.ts'
+import type { StaleDiskCheck } from '../stale-disks/stale-disk-check.ts'
+import type { RingProposer } from '../paxos/ring-proposer.ts'
+import { type BallotOutcome } from '../paxos/ring-proposer.ts'
 
 /** Limit on deferred Paxos messages. Further messages are dropped, and their senders retry. */
 const MAX_DEFERRED_MESSAGES = 64

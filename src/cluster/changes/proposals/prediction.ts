@@ -8,15 +8,15 @@ import {
   NO_AUTHOR,
   type ChangeRequest,
   type RingChange,
-} from '../../change-request.js'
-import { EMPTY_PLANNER_INPUTS, getPlan } from '../../plan/plan.js'
-import type { DecidedRequest } from '../../plan/planner-result.js'
-import type { HostPredicate, PlannerRejection } from '../../plan/step.js'
-import { nextCount } from '../../record/fields.js'
-import { encodeRecord, type EncodedRecord } from '../../record/record-codec.js'
-import type { PredictedStep } from '../preview/dry-run.js'
-import { endMoves } from '../preview/removal-prediction.js'
-import { findHeldRequests } from './gathering.js'
+} from '../../change-request.ts'
+import { EMPTY_PLANNER_INPUTS, getPlan } from '../../plan/plan.ts'
+import type { DecidedRequest } from '../../plan/planner-result.ts'
+import type { HostPredicate, PlannerRejection } from '../../plan/step.ts'
+import { nextCount } from '../../record/fields.ts'
+import { encodeRecord, type EncodedRecord } from '../../record/record-codec.ts'
+import type { PredictedStep } from '../preview/dry-run.ts'
+import { endMoves } from '../preview/removal-prediction.ts'
+import { findHeldRequests } from './gathering.ts'
 
 /** The requests arrived together, and their batch has closed. */
 const AFTER_GATHERING = { getFirstSeenAt: () => 0, isEphemeral: () => false, now: Infinity }

@@ -12,44 +12,44 @@
  * the result, or when a report asks why a change is blocked. A costly batch of joins first gets its
  * tokens in short steps (`allocation-scheduler.ts`).
  */
-import { createAdvice } from '../../../base/advice.js'
-import { assert } from '../../../base/assert.js'
-import { getOrCompute } from '../../../base/cache.js'
-import { NEVER, type Millis } from '../../../base/machine.js'
-import type { Random } from '../../../base/random.js'
-import { getBackoffFactor } from '../../../base/timers.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { AwaitedMembers } from '../../../gossip/table/awaited-members.js'
-import { getJoiningNode, type ChangeRequest } from '../../change-request.js'
-import { findCostlyJoins } from '../../plan/batches.js'
-import { canImproveVoters } from '../../plan/plan.js'
-import { getPlan, withDownMembers, type PlannerInputs } from '../../plan/plan.js'
-import type { BlockedChange } from '../../plan/planner-result.js'
-import { createCommandStep } from '../../plan/step.js'
-import { describeWait } from '../../plan/wait-reasons.js'
-import { BASE_FEATURE_LEVEL } from '../../record/features.js'
-import { encodeRecord, type EncodedRecord } from '../../record/record-codec.js'
-import { describeReasons } from '../../record/record-reasons.js'
+import { createAdvice } from '../../../base/advice.ts'
+import { assert } from '../../../base/assert.ts'
+import { getOrCompute } from '../../../base/cache.ts'
+import { NEVER, type Millis } from '../../../base/machine.ts'
+import type { Random } from '../../../base/random.ts'
+import { getBackoffFactor } from '../../../base/timers.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { AwaitedMembers } from '../../../gossip/table/awaited-members.ts'
+import { getJoiningNode, type ChangeRequest } from '../../change-request.ts'
+import { findCostlyJoins } from '../../plan/batches.ts'
+import { canImproveVoters } from '../../plan/plan.ts'
+import { getPlan, withDownMembers, type PlannerInputs } from '../../plan/plan.ts'
+import type { BlockedChange } from '../../plan/planner-result.ts'
+import { createCommandStep } from '../../plan/step.ts'
+import { describeWait } from '../../plan/wait-reasons.ts'
+import { BASE_FEATURE_LEVEL } from '../../record/features.ts'
+import { encodeRecord, type EncodedRecord } from '../../record/record-codec.ts'
+import { describeReasons } from '../../record/record-reasons.ts'
 import {
   isVoter,
   findRingMember,
   getRingVoters,
   type Move,
   type RingRecord,
-} from '../../record/record.js'
-import type { RingSettings } from '../../ring-settings.js'
-import { collectAcksWithinLimit, hasMovesInFlight, type LocalAcks } from '../streaming/acks.js'
-import { usesMemberGroups } from '../state/member-groups.js'
-import { isProposalWithinLimit, type Ballot } from '../wire/message.js'
-import { AllocationScheduler } from './allocation-scheduler.js'
-import type { ProposalValidator } from './proposal-validator.js'
-import { RequestSelector, withoutBlocked, type PlannerAcks } from './request-selector.js'
-import type { ChangeRequests } from '../requests/requests.js'
-import { findAutoRemovalToRollBack } from '../rules/auto-replace.js'
-import type { RingAcceptor } from '../paxos/ring-acceptor.js'
-import type { RingDeps } from '../state/ring-deps.js'
-import type { RingProposer } from '../paxos/ring-proposer.js'
-import type { Proposal, LostBallot } from '../paxos/ring-proposer.js'
+} from '../../record/record.ts'
+import type { RingSettings } from '../../ring-settings.ts'
+import { collectAcksWithinLimit, hasMovesInFlight, type LocalAcks } from '../streaming/acks.ts'
+import { usesMemberGroups } from '../state/member-groups.ts'
+import { isProposalWithinLimit, type Ballot } from '../wire/message.ts'
+import { AllocationScheduler } from './allocation-scheduler.ts'
+import type { ProposalValidator } from './proposal-validator.ts'
+import { RequestSelector, withoutBlocked, type PlannerAcks } from './request-selector.ts'
+import type { ChangeRequests } from '../requests/requests.ts'
+import { findAutoRemovalToRollBack } from '../rules/auto-replace.ts'
+import type { RingAcceptor } from '../paxos/ring-acceptor.ts'
+import type { RingDeps } from '../state/ring-deps.ts'
+import type { RingProposer } from '../paxos/ring-proposer.ts'
+import type { Proposal, LostBallot } from '../paxos/ring-proposer.ts'
 import {
   getQuorumStatus,
   isOutvotedByLastRelease,
@@ -57,7 +57,7 @@ import {
   countVotersAhead,
   estimateGossipRounds,
   type VoterAgreement,
-} from './voter-agreement.js'
+} from './voter-agreement.ts'
 
 interface ProposalsDeps extends RingDeps {
   readonly requests: ChangeRequests

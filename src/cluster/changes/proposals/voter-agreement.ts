@@ -2,16 +2,16 @@
  * What gossip says about the ring voters: which are up, whether they agree, and whose turn it is to
  * propose. This only decides when to start a ballot. Safety does not depend on it.
  */
-import { BUILD_METADATA_KEY } from '../../../base/metadata-keys.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { ChangeRequest } from '../../change-request.js'
-import type { Peers } from '../state/peers.js'
-import { rankHash } from '../../plan/member-rank.js'
-import { BASE_FEATURE_LEVEL } from '../../record/features.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
-import { majority, findRingMember, getRingVoters, type RingRecord } from '../../record/record.js'
-import { decodeBuild } from '../wire/build-metadata.js'
-import { hashRequestIds } from '../wire/ring-metadata.js'
+import { BUILD_METADATA_KEY } from '../../../base/metadata-keys.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { ChangeRequest } from '../../change-request.ts'
+import type { Peers } from '../state/peers.ts'
+import { rankHash } from '../../plan/member-rank.ts'
+import { BASE_FEATURE_LEVEL } from '../../record/features.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
+import { majority, findRingMember, getRingVoters, type RingRecord } from '../../record/record.ts'
+import { decodeBuild } from '../wire/build-metadata.ts'
+import { hashRequestIds } from '../wire/ring-metadata.ts'
 
 export interface QuorumStatus {
   /** The voters that are up. */

@@ -3,13 +3,13 @@
  * datacenters. The agent that received the command stored them instead. Once the nodes have left,
  * they become an ordinary request. If the removal was cancelled, they lapse.
  */
-import type { Millis } from '../../../base/machine.js'
-import { listKeyspacesWithout } from '../../plan/omitted-datacenters.js'
-import { BASE_FEATURE_LEVEL } from '../../record/features.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
-import type { ChangeRequests } from '../requests/requests.js'
-import type { RingOutbox } from '../state/ring-outbox.js'
-import { ringKeys } from '../wire/durable-ring.js'
+import type { Millis } from '../../../base/machine.ts'
+import { listKeyspacesWithout } from '../../plan/omitted-datacenters.ts'
+import { BASE_FEATURE_LEVEL } from '../../record/features.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
+import type { ChangeRequests } from '../requests/requests.ts'
+import type { RingOutbox } from '../state/ring-outbox.ts'
+import { ringKeys } from '../wire/durable-ring.ts'
 
 /** The earliest timestamp of an operator's request, so that the request supersedes no other. */
 const EARLIEST_TIMESTAMP = 1

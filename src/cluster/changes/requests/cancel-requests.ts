@@ -12,16 +12,16 @@
  * A record's `settled` lists its recent
  * decisions, back to the epoch `horizon`.
  */
-import { memoize } from '../../../base/cache.js'
-import type { HostId } from '../../../gossip/identity.js'
+import { memoize } from '../../../base/cache.ts'
+import type { HostId } from '../../../gossip/identity.ts'
 import {
   ANY_EPOCH,
   createChangeRequest,
   NO_AUTHOR,
   type ChangeRequest,
-} from '../../change-request.js'
-import { createVoterPostponement } from '../../plan/join-retry.js'
-import type { RingRecord } from '../../record/record.js'
+} from '../../change-request.ts'
+import { createVoterPostponement } from '../../plan/join-retry.ts'
+import type { RingRecord } from '../../record/record.ts'
 
 // ---- Abort ----
 

@@ -1,5 +1,5 @@
 /** Which bans mean that a request to take a node out of the ring has had its effect. */
-import type { BannedNode } from '../../record/record.js'
+import type { BannedNode } from '../../record/record.ts'
 
 /** A node that is replaced while it joins is `cancelled`. The first ban of each kind is the usual one. */
 export const CONFIRMING_BANS = {

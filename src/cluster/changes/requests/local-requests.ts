@@ -8,21 +8,21 @@
  * range movement is running) and 'turned' (the voters are rolling that back). The API reports these
  * names, so they are frozen.
  */
-import { REQUESTS_METADATA_KEY } from '../../../base/metadata-keys.js'
-import type { Millis } from '../../../base/machine.js'
-import { MAX_METADATA_VALUE_BYTES } from '../../../gossip/wire/member-update.js'
+import { REQUESTS_METADATA_KEY } from '../../../base/metadata-keys.ts'
+import type { Millis } from '../../../base/machine.ts'
+import { MAX_METADATA_VALUE_BYTES } from '../../../gossip/wire/member-update.ts'
 import {
   encodeChangeRequests,
   MAX_REQUESTS_PER_NODE,
   type ChangeRequest,
   type RingChange,
-} from '../../change-request.js'
-import { ringKeys } from '../wire/durable-ring.js'
-import { MAX_RING_MESSAGE_BYTES } from '../../record/fields.js'
-import { DurableMetadata, type RingOutbox } from '../state/ring-outbox.js'
-import type { RequestHistory } from './request-history.js'
-import { containsRequest, isOverwrittenBy } from './request-predicates.js'
-import type { RequestState } from './request-texts.js'
+} from '../../change-request.ts'
+import { ringKeys } from '../wire/durable-ring.ts'
+import { MAX_RING_MESSAGE_BYTES } from '../../record/fields.ts'
+import { DurableMetadata, type RingOutbox } from '../state/ring-outbox.ts'
+import type { RequestHistory } from './request-history.ts'
+import { containsRequest, isOverwrittenBy } from './request-predicates.ts'
+import type { RequestState } from './request-texts.ts'
 
 export interface TrackedRequest {
   readonly request: ChangeRequest

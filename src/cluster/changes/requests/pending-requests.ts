@@ -1,17 +1,17 @@
 /** This node's view of the pending change requests of all agents. Only `refresh` changes it. */
-import type { Millis } from '../../../base/machine.js'
+import type { Millis } from '../../../base/machine.ts'
 import {
   getJoiningNode,
   getRemovedHosts,
   MAX_REQUESTS_PER_PROPOSAL,
   NO_AUTHOR,
   type ChangeRequest,
-} from '../../change-request.js'
-import type { Peers } from '../state/peers.js'
-import { findRingMember, type RingRecord } from '../../record/record.js'
-import { createRequestCancellation } from './cancel-requests.js'
-import type { RequestHistory } from './request-history.js'
-import { containsRequest, isAutomatic, isFinished } from './request-predicates.js'
+} from '../../change-request.ts'
+import type { Peers } from '../state/peers.ts'
+import { findRingMember, type RingRecord } from '../../record/record.ts'
+import { createRequestCancellation } from './cancel-requests.ts'
+import type { RequestHistory } from './request-history.ts'
+import { containsRequest, isAutomatic, isFinished } from './request-predicates.ts'
 
 export class PendingRequests {
   private readonly peers: Peers

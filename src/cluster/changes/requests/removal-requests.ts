@@ -5,19 +5,19 @@
  * at its next ordinary restart. It also ends when its agent stops, because the agent could miss the
  * node's return.
  */
-import type { Millis } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
+import type { Millis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
 import {
   createChangeRequest,
   getRemovedHosts,
   MAX_HOSTS_PER_REQUEST,
   NO_AUTHOR,
   type ChangeRequest,
-} from '../../change-request.js'
-import type { BlockedChange } from '../../plan/planner-result.js'
-import type { RingRecord } from '../../record/record.js'
-import { mergeRemovals, wouldBeRejected } from '../preview/removal-cycles.js'
-import type { RequestContext } from './request-context.js'
+} from '../../change-request.ts'
+import type { BlockedChange } from '../../plan/planner-result.ts'
+import type { RingRecord } from '../../record/record.ts'
+import { mergeRemovals, wouldBeRejected } from '../preview/removal-cycles.ts'
+import type { RequestContext } from './request-context.ts'
 
 /**
  * How long the target of a removal or replacement may still appear up. A replacement node may

@@ -2,29 +2,29 @@
  * Tells whether a change repeats an earlier one: whether the ring already is as requested, or the
  * same change is waiting or running.
  */
-import type { HostId } from '../../../gossip/identity.js'
-import { tokenMapKey } from '../../../ring/token.js'
+import type { HostId } from '../../../gossip/identity.ts'
+import { tokenMapKey } from '../../../ring/token.ts'
 import {
   describeChange,
   getJoiningNode,
   NO_AUTHOR,
   type ChangeRequest,
   type RingChange,
-} from '../../change-request.js'
-import { computeRebalancePass, listChangedMemberTokens } from '../../plan/rebalancing.js'
-import { repeatsMove } from '../../plan/supersession.js'
-import { getJoiningHosts, listMoveParts, type MovePart } from '../../record/batch.js'
-import type { ReasonCode } from '../../record/reason.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
+} from '../../change-request.ts'
+import { computeRebalancePass, listChangedMemberTokens } from '../../plan/rebalancing.ts'
+import { repeatsMove } from '../../plan/supersession.ts'
+import { getJoiningHosts, listMoveParts, type MovePart } from '../../record/batch.ts'
+import type { ReasonCode } from '../../record/reason.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
 import {
   findBannedNode,
   getNodeName,
   type MemberTokens,
   type Move,
   type RingRecord,
-} from '../../record/record.js'
-import { previewChange } from '../preview/preview.js'
-import { hasSameSubject, isSameChange } from './request-predicates.js'
+} from '../../record/record.ts'
+import { previewChange } from '../preview/preview.ts'
+import { hasSameSubject, isSameChange } from './request-predicates.ts'
 
 export type Repetition =
   /** The ring is as requested, and nothing is about to undo that. */

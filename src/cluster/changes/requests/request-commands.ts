@@ -1,30 +1,30 @@
 /** Handles an operator's commands: submitting a ring change, and cancelling one. */
-import type { AdvisedStep } from '../../../base/advice.js'
-import type { Millis } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
+import type { AdvisedStep } from '../../../base/advice.ts'
+import type { Millis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
 import {
   createChangeRequest,
   getRemovedHosts,
   type ChangeRequest,
   type RingChange,
-} from '../../change-request.js'
-import { parseClusterSettings } from '../../cluster-settings.js'
-import { repeatsMove } from '../../plan/supersession.js'
-import { findMoveParts, listMoveParts } from '../../record/batch.js'
-import { withCurrentNames } from '../../record/current-names.js'
-import { nextCount } from '../../record/fields.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
-import type { Move, RingRecord } from '../../record/record.js'
+} from '../../change-request.ts'
+import { parseClusterSettings } from '../../cluster-settings.ts'
+import { repeatsMove } from '../../plan/supersession.ts'
+import { findMoveParts, listMoveParts } from '../../record/batch.ts'
+import { withCurrentNames } from '../../record/current-names.ts'
+import { nextCount } from '../../record/fields.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
+import type { Move, RingRecord } from '../../record/record.ts'
 import {
   createAutoReplaceExemption,
   createMoveAbort,
   createRequestCancellation,
   isRolledBackByVoters,
-} from './cancel-requests.js'
-import { isGossipedByPeer } from './pending-requests.js'
-import { expandChange, previewChange, withPendingJoins } from '../preview/preview.js'
-import type { RequestContext } from './request-context.js'
-import { hasSameSubject, isAutomatic, isOverwrittenBy, isSameChange } from './request-predicates.js'
+} from './cancel-requests.ts'
+import { isGossipedByPeer } from './pending-requests.ts'
+import { expandChange, previewChange, withPendingJoins } from '../preview/preview.ts'
+import type { RequestContext } from './request-context.ts'
+import { hasSameSubject, isAutomatic, isOverwrittenBy, isSameChange } from './request-predicates.ts'
 
 /** The requests created for an operator's change, or the reason why it was rejected. */
 export type SubmitResult =

@@ -1,9 +1,9 @@
 /** The state that the modules behind `ChangeRequests` share. */
-import type { HostId } from '../../../gossip/identity.js'
-import type { Peers } from '../state/peers.js'
-import type { LocalRequests } from './local-requests.js'
-import type { PendingRequests } from './pending-requests.js'
-import type { RequestHistory } from './request-history.js'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { Peers } from '../state/peers.ts'
+import type { LocalRequests } from './local-requests.ts'
+import type { PendingRequests } from './pending-requests.ts'
+import type { RequestHistory } from './request-history.ts'
 
 export interface RequestContext {
   readonly self: HostId

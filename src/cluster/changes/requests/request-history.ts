@@ -1,21 +1,21 @@
 /** Remembers cancelled change requests, and reports requests that end without a decision. */
-import type { Millis, MonotonicMillis } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
+import type { Millis, MonotonicMillis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
 import {
   MAX_REQUESTS_PER_NODE,
   formatChangeLabel,
   type Decommission,
   describeChange,
   type ChangeRequest,
-} from '../../change-request.js'
-import type { Peers } from '../state/peers.js'
-import { copyWithCurrentNames } from '../../record/current-names.js'
-import { getNodeName, type RingRecord } from '../../record/record.js'
-import type { RingOutbox } from '../state/ring-outbox.js'
-import { createRequestCancellation, isCancelled } from './cancel-requests.js'
-import { containsRequest, isFinished } from './request-predicates.js'
-import { REQUEST_END_TEXTS, type RequestEndCode } from './request-texts.js'
-import { type DisplayReason } from '../../record/record-reasons.js'
+} from '../../change-request.ts'
+import type { Peers } from '../state/peers.ts'
+import { copyWithCurrentNames } from '../../record/current-names.ts'
+import { getNodeName, type RingRecord } from '../../record/record.ts'
+import type { RingOutbox } from '../state/ring-outbox.ts'
+import { createRequestCancellation, isCancelled } from './cancel-requests.ts'
+import { containsRequest, isFinished } from './request-predicates.ts'
+import { REQUEST_END_TEXTS, type RequestEndCode } from './request-texts.ts'
+import { type DisplayReason } from '../../record/record-reasons.ts'
 
 const MAX_CANCELLED_HISTORY = 64
 const MAX_VOID_HISTORY = 64

@@ -6,9 +6,9 @@
  * range movement is running) and 'turned' (the voters are rolling that back). The API reports these
  * names, so they are frozen.
  */
-import { wasCancelledSince, findSupersedingEpoch } from '../../plan/supersession.js'
-import type { Millis } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
+import { wasCancelledSince, findSupersedingEpoch } from '../../plan/supersession.ts'
+import type { Millis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
 import {
   hasSuccessor,
   createChangeRequest,
@@ -16,19 +16,19 @@ import {
   NO_AUTHOR,
   type ChangeRequest,
   type RingChange,
-} from '../../change-request.js'
-import { findMoveParts, listMoveParts } from '../../record/batch.js'
-import { findRingMember, findBannedNode, isVoter, type RingRecord } from '../../record/record.js'
+} from '../../change-request.ts'
+import { findMoveParts, listMoveParts } from '../../record/batch.ts'
+import { findRingMember, findBannedNode, isVoter, type RingRecord } from '../../record/record.ts'
 import {
   isVoterRollback,
   createRequestCancellation,
   isCancelled,
   isMoveAbort,
   isRolledBackByVoters,
-} from './cancel-requests.js'
-import { confirmsDeparture } from './departures.js'
-import { hasStartedMoving, withState, type TrackedRequest } from './local-requests.js'
-import type { RequestContext } from './request-context.js'
+} from './cancel-requests.ts'
+import { confirmsDeparture } from './departures.ts'
+import { hasStartedMoving, withState, type TrackedRequest } from './local-requests.ts'
+import type { RequestContext } from './request-context.ts'
 import {
   containsRequest,
   isAutomatic,
@@ -37,9 +37,9 @@ import {
   isOrphanedRemoval,
   isOverwrittenBy,
   wasApplied,
-} from './request-predicates.js'
-import { readDecisions } from '../../record/record-reasons.js'
-import { createMove } from '../../plan/membership.js'
+} from './request-predicates.ts'
+import { readDecisions } from '../../record/record-reasons.ts'
+import { createMove } from '../../plan/membership.ts'
 
 /**
  * The kinds of request that an agent resubmits after the voters rolled them back. Joins and

@@ -4,17 +4,17 @@
  * A record's `settled` lists its recent
  * decisions, back to the epoch `horizon`.
  */
-import { memoize } from '../../../base/cache.js'
+import { memoize } from '../../../base/cache.ts'
 import {
   createChangeRequest,
   getRemovedHosts,
   NO_AUTHOR,
   type ChangeRequest,
   type RingChange,
-} from '../../change-request.js'
-import { findMoveParts, listMoveParts } from '../../record/batch.js'
-import { findBannedNode, type RingRecord } from '../../record/record.js'
-import { isCancelled, isVoterRollback } from './cancel-requests.js'
+} from '../../change-request.ts'
+import { findMoveParts, listMoveParts } from '../../record/batch.ts'
+import { findBannedNode, type RingRecord } from '../../record/record.ts'
+import { isCancelled, isVoterRollback } from './cancel-requests.ts'
 
 /**
  * Whether a request is decided, cancelled, older than the record's `horizon`, an orphaned removal,

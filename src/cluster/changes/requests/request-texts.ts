@@ -1,7 +1,7 @@
 /**
  * Messages for operators about change requests that are pending, or that ended without a decision.
  */
-import { MAX_RECORDED_DECISIONS } from '../../record/record.js'
+import { MAX_RECORDED_DECISIONS } from '../../record/record.ts'
 
 /**
  * The states of a pending request, each with the text shown until a voter has evaluated the

@@ -22,9 +22,9 @@
  * - `removal-requests.ts` has the rules that apply only to removals and replacements.
  * - `cancel-requests.ts` defines the five requests that are encoded as `cancel`.
  */
-import type { RingDeps } from '../state/ring-deps.js'
-import type { Millis, MonotonicMillis } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
+import type { RingDeps } from '../state/ring-deps.ts'
+import type { Millis, MonotonicMillis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
 import {
   hasSuccessor,
   createChangeRequest,
@@ -32,34 +32,34 @@ import {
   NO_AUTHOR,
   type ChangeRequest,
   type RingChange,
-} from '../../change-request.js'
-import type { Peers } from '../state/peers.js'
-import type { BlockedChange } from '../../plan/planner-result.js'
-import type { PlannerRejection } from '../../plan/step.js'
-import { listMoveParts } from '../../record/batch.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
-import { type Move, type RingRecord } from '../../record/record.js'
-import { createRequestCancellation } from './cancel-requests.js'
-import { hasStartedMoving, LocalRequests } from './local-requests.js'
-import { isGossipedByPeer, PendingRequests } from './pending-requests.js'
-import { mergeDeadlockedRemovals, RemovalTargets } from './removal-requests.js'
+} from '../../change-request.ts'
+import type { Peers } from '../state/peers.ts'
+import type { BlockedChange } from '../../plan/planner-result.ts'
+import type { PlannerRejection } from '../../plan/step.ts'
+import { listMoveParts } from '../../record/batch.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
+import { type Move, type RingRecord } from '../../record/record.ts'
+import { createRequestCancellation } from './cancel-requests.ts'
+import { hasStartedMoving, LocalRequests } from './local-requests.ts'
+import { isGossipedByPeer, PendingRequests } from './pending-requests.ts'
+import { mergeDeadlockedRemovals, RemovalTargets } from './removal-requests.ts'
 import {
   findIdenticalDecommission,
   handleCancelCommand,
   submitChange,
   type SubmitResult,
-} from './request-commands.js'
-import type { RequestContext } from './request-context.js'
-import { RequestHistory } from './request-history.js'
-import { applyOutcomes, reportCancelled } from './request-outcomes.js'
+} from './request-commands.ts'
+import type { RequestContext } from './request-context.ts'
+import { RequestHistory } from './request-history.ts'
+import { applyOutcomes, reportCancelled } from './request-outcomes.ts'
 import {
   isSameChange,
   containsRequest,
   isAutomatic,
   isDecided,
   isFinished,
-} from './request-predicates.js'
-import type { RequestState } from './request-texts.js'
+} from './request-predicates.ts'
+import type { RequestState } from './request-texts.ts'
 
 export interface RequestStatus {
   readonly id: string

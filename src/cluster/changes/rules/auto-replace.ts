@@ -2,27 +2,27 @@
  * Decides which members autoReplace may remove, and when it takes a removal back. The countdowns,
  * the voters' rule and the doctor all use these functions.
  */
-import { memoize } from '../../../base/cache.js'
-import type { HostId } from '../../../gossip/identity.js'
+import { memoize } from '../../../base/cache.ts'
+import type { HostId } from '../../../gossip/identity.ts'
 import {
   createChangeRequest,
   MAX_HOSTS_PER_REQUEST,
   NO_AUTHOR,
   type ChangeRequest,
   type NodeRemoval,
-} from '../../change-request.js'
+} from '../../change-request.ts'
 import {
   findRingMember,
   MAX_RECORDED_DECISIONS,
   type Move,
   type RecordMember,
   type RingRecord,
-} from '../../record/record.js'
-import { predictChangeRisks, type ChangeRisk } from '../preview/change-risks.js'
-import { findAwaitedNodes } from '../preview/preview.js'
-import { createVoterRollback } from '../requests/cancel-requests.js'
-import type { MemberLoad } from '../wire/load-metadata.js'
-import { findSafelyRemovable } from './safe-removal.js'
+} from '../../record/record.ts'
+import { predictChangeRisks, type ChangeRisk } from '../preview/change-risks.ts'
+import { findAwaitedNodes } from '../preview/preview.ts'
+import { createVoterRollback } from '../requests/cancel-requests.ts'
+import type { MemberLoad } from '../wire/load-metadata.ts'
+import { findSafelyRemovable } from './safe-removal.ts'
 
 /** Later than any operator's timestamp, so that the planner decides their removals first. */
 const AUTO_REMOVAL_STAMP = 2 ** 48 - 1

@@ -3,13 +3,13 @@
  * `--replace` names, or by replacing the member that it was before it lost its disk. A standby
  * agent omits the first.
  */
-import { isIpReference } from '../../../base/address.js'
-import { findMatchingNodes } from '../../../gossip/member-status.js'
-import { command, joinMessages, msg, setting } from '../../../base/message.js'
-import { manualStep, type AdvisedRejection } from '../../../base/advice.js'
-import { NEVER, type Millis } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { entersRing } from '../../../gossip/role.js'
+import { isIpReference } from '../../../base/address.ts'
+import { findMatchingNodes } from '../../../gossip/member-status.ts'
+import { command, joinMessages, msg, setting } from '../../../base/message.ts'
+import { manualStep, type AdvisedRejection } from '../../../base/advice.ts'
+import { NEVER, type Millis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { entersRing } from '../../../gossip/role.ts'
 import {
   getRemovedHosts,
   getJoiningNode,
@@ -17,10 +17,10 @@ import {
   type ChangeRequest,
   type JoiningNode,
   type RingChange,
-} from '../../change-request.js'
-import { precheckJoin } from '../../plan/membership.js'
-import { listMoveParts } from '../../record/batch.js'
-import { withCurrentNames } from '../../record/current-names.js'
+} from '../../change-request.ts'
+import { precheckJoin } from '../../plan/membership.ts'
+import { listMoveParts } from '../../record/batch.ts'
+import { withCurrentNames } from '../../record/current-names.ts'
 import {
   type BannedNode,
   findBannedNode,
@@ -29,19 +29,19 @@ import {
   isTieBreaker,
   type RecordMember,
   type RingRecord,
-} from '../../record/record.js'
+} from '../../record/record.ts'
 import {
   listRejoinAsNewNodeSteps,
   listStaleJoinerSteps,
   describeBan,
   describeDeparture,
-} from '../../recovery-advice.js'
-import { adviseStoreChange, describeStoreKind } from '../wire/streaming-metadata.js'
-import { findJoinMove, previewChange } from '../preview/preview.js'
+} from '../../recovery-advice.ts'
+import { adviseStoreChange, describeStoreKind } from '../wire/streaming-metadata.ts'
+import { findJoinMove, previewChange } from '../preview/preview.ts'
 
-import type { RuleDeps, RuleContext } from './rule-inputs.js'
-import { encodeStandby } from '../wire/standby-metadata.js'
-import { STANDBY_METADATA_KEY } from '../../../base/metadata-keys.js'
+import type { RuleDeps, RuleContext } from './rule-inputs.ts'
+import { encodeStandby } from '../wire/standby-metadata.ts'
+import { STANDBY_METADATA_KEY } from '../../../base/metadata-keys.ts'
 
 /**
  * Delay before a node repeats its join request. The cause of the last failure may be gone by then.

@@ -1,9 +1,9 @@
 /** Detects that a ring of ephemeral nodes has lost its majority for good. */
-import { NEVER } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { Peers } from '../state/peers.js'
-import { majority, findRingMember, getRingVoters, type RecordMember } from '../../record/record.js'
-import type { RuleContext } from './rule-inputs.js'
+import { NEVER } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { Peers } from '../state/peers.ts'
+import { majority, findRingMember, getRingVoters, type RecordMember } from '../../record/record.ts'
+import type { RuleContext } from './rule-inputs.ts'
 
 /**
  * Whether an ephemeral node should abandon its ring, which has no majority of present voters. It

@@ -3,13 +3,13 @@
  * stays down, the decommission gives way: cancelling the join would ban the node, and the planner
  * would then refuse the decommission anyway.
  */
-import { NO_AUTHOR, type ChangeRequest } from '../../change-request.js'
-import { revertMove } from '../../plan/move-effects.js'
-import type { BlockedChange } from '../../plan/planner-result.js'
-import type { HostPredicate, PlannerRejection } from '../../plan/step.js'
-import { encodeRecord, type EncodedRecord } from '../../record/record-codec.js'
-import type { Move } from '../../record/record.js'
-import { previewChange, withPendingJoins } from '../preview/preview.js'
+import { NO_AUTHOR, type ChangeRequest } from '../../change-request.ts'
+import { revertMove } from '../../plan/move-effects.ts'
+import type { BlockedChange } from '../../plan/planner-result.ts'
+import type { HostPredicate, PlannerRejection } from '../../plan/step.ts'
+import { encodeRecord, type EncodedRecord } from '../../record/record-codec.ts'
+import type { Move } from '../../record/record.ts'
+import { previewChange, withPendingJoins } from '../preview/preview.ts'
 
 /** Whether a change waits for a join to complete, and not merely for it to end. */
 export function awaitsJoin({ reason }: { readonly reason?: BlockedChange['reason'] }): boolean {

@@ -5,20 +5,20 @@
  * sets the countdown back by as long as it lasts. So the restart of another member costs only a
  * moment, and after an outage the hosts have all of `autoReplaceAfter` to return.
  */
-import { NEVER, type Millis } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { parseClusterSettings } from '../../cluster-settings.js'
-import { findRingMember, type RingRecord } from '../../record/record.js'
-import { isExemptFromAutoReplace } from '../requests/cancel-requests.js'
-import { chooseAutoRemoval, isAutoRemoval } from './auto-replace.js'
+import { NEVER, type Millis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { parseClusterSettings } from '../../cluster-settings.ts'
+import { findRingMember, type RingRecord } from '../../record/record.ts'
+import { isExemptFromAutoReplace } from '../requests/cancel-requests.ts'
+import { chooseAutoRemoval, isAutoRemoval } from './auto-replace.ts'
 import {
   CORRELATED_FAILURE_WINDOW_MS,
   getGeneration,
   getPublishedLoads,
   RISK_POLL_INTERVAL_MS,
   SECOND_MS,
-} from './policy-objections.js'
-import type { RuleContext, RuleDeps } from './rule-inputs.js'
+} from './policy-objections.ts'
+import type { RuleContext, RuleDeps } from './rule-inputs.ts'
 
 export class RemovalCountdowns {
   /** When `update` must be called again, because a change of free space wakes no rule. */

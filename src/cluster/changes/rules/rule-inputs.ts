@@ -1,11 +1,11 @@
 /** Types shared by the automatic rules in `rules.ts` and `join-rule.ts`. */
-import type { RingDeps } from '../state/ring-deps.js'
-import type { Millis } from '../../../base/machine.js'
-import type { BlockedChange } from '../../plan/planner-result.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
-import type { RingRecord } from '../../record/record.js'
-import type { LocalAcks } from '../streaming/acks.js'
-import type { ChangeRequests } from '../requests/requests.js'
+import type { RingDeps } from '../state/ring-deps.ts'
+import type { Millis } from '../../../base/machine.ts'
+import type { BlockedChange } from '../../plan/planner-result.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
+import type { RingRecord } from '../../record/record.ts'
+import type { LocalAcks } from '../streaming/acks.ts'
+import type { ChangeRequests } from '../requests/requests.ts'
 
 export interface RuleDeps extends RingDeps {
   readonly requests: ChangeRequests

@@ -18,14 +18,14 @@
  * and coordinators in other datacenters. The node keeps asking, and stops serving as soon as any
  * peer reports its disk as stale. `test/cluster/restart-model.test.ts` checks this argument.
  */
-import type { HostId } from '../../../gossip/identity.js'
+import type { HostId } from '../../../gossip/identity.ts'
 import {
   findRingMember,
   isEligibleVoter,
   majority,
   type RecordMember,
   type RingRecord,
-} from '../../record/record.js'
+} from '../../record/record.ts'
 
 /** Returns the other full members in a member's datacenter; none if it is not a member. */
 export function listDatacenterPeers(record: RingRecord, self: HostId): RecordMember[] {

@@ -3,13 +3,13 @@
  * stale disk, and is notified. The values are persisted, because all observers may restart in
  * between.
  */
-import { type Millis, NEVER } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { sameBytes } from '../../record/fields.js'
-import { findRingMember, getRingVoters, isVoter, type RingRecord } from '../../record/record.js'
-import { usesMemberGroups } from '../state/member-groups.js'
-import type { RingOutbox } from '../state/ring-outbox.js'
-import { encodeHighWaterMarks, ringKeys, type VoterHighWaterMark } from '../wire/durable-ring.js'
+import { type Millis, NEVER } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { sameBytes } from '../../record/fields.ts'
+import { findRingMember, getRingVoters, isVoter, type RingRecord } from '../../record/record.ts'
+import { usesMemberGroups } from '../state/member-groups.ts'
+import type { RingOutbox } from '../state/ring-outbox.ts'
+import { encodeHighWaterMarks, ringKeys, type VoterHighWaterMark } from '../wire/durable-ring.ts'
 
 /** Minimum time between writes. Only a rapid series of restarts could need fresher values. */
 const WRITE_INTERVAL_MS: Millis = 1000

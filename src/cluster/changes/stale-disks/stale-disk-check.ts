@@ -4,24 +4,24 @@
  * (`high-water-marks.ts`). A restarted node queries them before it votes or serves rows, and any
  * member that has seen it further ahead sends a notice, which stops its acceptor permanently.
  */
-import { type Millis, NEVER } from '../../../base/machine.js'
-import { getBackoffFactor, RetryTimer } from '../../../base/timers.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { LocalHealth } from '../../../gossip/probes/local-health.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
+import { type Millis, NEVER } from '../../../base/machine.ts'
+import { getBackoffFactor, RetryTimer } from '../../../base/timers.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { LocalHealth } from '../../../gossip/probes/local-health.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
 import {
   findRingMember,
   getRingVoters,
   majority,
   type RecordMember,
   type RingRecord,
-} from '../../record/record.js'
-import type { RingAcceptor } from '../paxos/ring-acceptor.js'
-import type { Peers } from '../state/peers.js'
-import type { RingOutbox } from '../state/ring-outbox.js'
-import type { RestoredRing } from '../wire/durable-ring.js'
-import { hasDatacenterMajority, listDatacenterPeers } from './datacenter-check.js'
-import type { PersistedProgress } from './high-water-marks.js'
+} from '../../record/record.ts'
+import type { RingAcceptor } from '../paxos/ring-acceptor.ts'
+import type { Peers } from '../state/peers.ts'
+import type { RingOutbox } from '../state/ring-outbox.ts'
+import type { RestoredRing } from '../wire/durable-ring.ts'
+import { hasDatacenterMajority, listDatacenterPeers } from './datacenter-check.ts'
+import type { PersistedProgress } from './high-water-marks.ts'
 
 /** Once a majority has replied, the other voters that are up have this many rounds to do so too. */
 const MAX_STALE_CHECK_ROUNDS = 3

@@ -6,9 +6,9 @@
  * Ring members are removed by the voters instead (`rules/rules.ts`), because the view of a minority
  * must not cost a member its locks.
  */
-import { NEVER, type Millis } from '../../../base/machine.js'
-import { findRingMember, type RingRecord } from '../../record/record.js'
-import type { RingDeps } from './ring-deps.js'
+import { NEVER, type Millis } from '../../../base/machine.ts'
+import { findRingMember, type RingRecord } from '../../record/record.ts'
+import type { RingDeps } from './ring-deps.ts'
 
 export class DeadEphemeralNodes {
   private readonly deps: RingDeps

@@ -9,10 +9,10 @@
  * The countdown of autoReplace advances while the member's removal is allowed, and runs backwards
  * while it is forbidden. The rules decide which is the case. It outlasts a restart (`saved-countdowns.ts`).
  */
-import type { Millis, MonotonicMillis } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { isGone, isPresent, type MemberState } from '../../../gossip/precedence.js'
-import { majority, findRingMember, getRingVoters, type RingRecord } from '../../record/record.js'
+import type { Millis, MonotonicMillis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { isGone, isPresent, type MemberState } from '../../../gossip/precedence.ts'
+import { majority, findRingMember, getRingVoters, type RingRecord } from '../../record/record.ts'
 
 /** The gossiped state of each member, and when it last changed. Unknown members give undefined. */
 interface MemberStates {

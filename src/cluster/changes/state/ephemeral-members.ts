@@ -2,9 +2,9 @@
  * Persists which members are ephemeral. Otherwise a dead ephemeral member would remain a voter
  * forever once gossip has forgotten it.
  */
-import { encodeHostIds, ringKeys } from '../wire/durable-ring.js'
-import type { RingRecord } from '../../record/record.js'
-import type { RingDeps } from './ring-deps.js'
+import { encodeHostIds, ringKeys } from '../wire/durable-ring.ts'
+import type { RingRecord } from '../../record/record.ts'
+import type { RingDeps } from './ring-deps.ts'
 
 export class EphemeralMemberStore {
   private readonly deps: RingDeps

@@ -3,13 +3,13 @@
  * at which a member joined. Gossip has no entry for an absent member just after a restart, after a
  * long outage, or once its tombstone is dropped.
  */
-import type { Address } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { hasJoinedAt, joiningAt, type AddressLookup } from '../../record/member-address.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
-import { findRingMember, type RingRecord } from '../../record/record.js'
-import { encodeMemberAddresses, ringKeys, type MemberAddress } from '../wire/durable-ring.js'
-import type { RingOutbox } from './ring-outbox.js'
+import type { Address } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { hasJoinedAt, joiningAt, type AddressLookup } from '../../record/member-address.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
+import { findRingMember, type RingRecord } from '../../record/record.ts'
+import { encodeMemberAddresses, ringKeys, type MemberAddress } from '../wire/durable-ring.ts'
+import type { RingOutbox } from './ring-outbox.ts'
 
 /** The last result of `applyTo` per record, because rings and plans are cached by record identity. */
 const displayedRecords = new WeakMap<RingRecord, { key: string; encoded: EncodedRecord }>()

@@ -3,13 +3,13 @@
  * being written. A node applies and advertises a record only once it is on disk. Each record
  * contains the digest of its parent (the previous record), so received records can be verified.
  */
-import { countItemsThatFit } from '../../../base/batch-size.js'
-import { assert } from '../../../base/assert.js'
-import { historyKey, ringKeys, type RestoredRing } from '../wire/durable-ring.js'
-import { getClusterId } from '../../record/record.js'
-import { NO_DIGEST, type RecordDigest } from '../../record/digest.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
-import type { RingOutbox } from './ring-outbox.js'
+import { countItemsThatFit } from '../../../base/batch-size.ts'
+import { assert } from '../../../base/assert.ts'
+import { historyKey, ringKeys, type RestoredRing } from '../wire/durable-ring.ts'
+import { getClusterId } from '../../record/record.ts'
+import { NO_DIGEST, type RecordDigest } from '../../record/digest.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
+import type { RingOutbox } from './ring-outbox.ts'
 
 /** Size limits for a response, so that it fits into one frame. */
 const MAX_RESPONSE_BYTES = 500_000

@@ -9,16 +9,16 @@
  * Each node derives these roles from its own view of which members are up. If views differ, a
  * change spreads more slowly or with more messages, but safety does not depend on the roles.
  */
-import type { HostId } from '../../../gossip/identity.js'
-import type { Peers } from './peers.js'
-import { getSizeThresholds } from '../../record/size-thresholds.js'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { Peers } from './peers.ts'
+import { getSizeThresholds } from '../../record/size-thresholds.ts'
 import {
   findMemberIndex,
   getRingVoters,
   isVoter,
   type RecordMember,
   type RingRecord,
-} from '../../record/record.js'
+} from '../../record/record.ts'
 
 /** Whether the ring uses the tree. In a smaller ring all members vote, and gossip is cheap. */
 export function usesMemberGroups(record: RingRecord): boolean {

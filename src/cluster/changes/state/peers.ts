@@ -4,7 +4,7 @@
  * than gossip, and takes precedence until gossip has caught up. In a large ring the same holds for
  * progress summaries, and for the state that voters send to each other.
  */
-import type { MemberLifetime } from '../../../base/member-lifetime.js'
+import type { MemberLifetime } from '../../../base/member-lifetime.ts'
 import {
   STANDBY_METADATA_KEY,
   BOOTSTRAP_METADATA_KEY,
@@ -17,35 +17,35 @@ import {
   STORE_EPOCH_METADATA_KEY,
   STORE_KIND_METADATA_KEY,
   STREAMED_METADATA_KEY,
-} from '../../../base/metadata-keys.js'
-import type { Address, Millis } from '../../../base/machine.js'
-import { readUtf8 } from '../../../base/utf8.js'
-import { findMetadataEntry, type MetadataSet } from '../../../gossip/wire/metadata-set.js'
-import type { HostId, Identity } from '../../../gossip/identity.js'
-import { isGone, type MemberState } from '../../../gossip/precedence.js'
-import { isReliedOn } from '../../../gossip/role.js'
-import { DowntimeTracker } from './downtime.js'
-import { LastAddresses } from './last-addresses.js'
-import { withCurrentNames } from '../../record/current-names.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
-import { decodeChangeRequests, type ChangeRequest } from '../../change-request.js'
-import type { RingMessageHeader, RingMessageOf } from '../wire/message.js'
+} from '../../../base/metadata-keys.ts'
+import type { Address, Millis } from '../../../base/machine.ts'
+import { readUtf8 } from '../../../base/utf8.ts'
+import { findMetadataEntry, type MetadataSet } from '../../../gossip/wire/metadata-set.ts'
+import type { HostId, Identity } from '../../../gossip/identity.ts'
+import { isGone, type MemberState } from '../../../gossip/precedence.ts'
+import { isReliedOn } from '../../../gossip/role.ts'
+import { DowntimeTracker } from './downtime.ts'
+import { LastAddresses } from './last-addresses.ts'
+import { withCurrentNames } from '../../record/current-names.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
+import { decodeChangeRequests, type ChangeRequest } from '../../change-request.ts'
+import type { RingMessageHeader, RingMessageOf } from '../wire/message.ts'
 import {
   decodeProgressSummary,
   PROGRESS,
   ProgressSummaries,
   type ProgressSummary,
-} from '../wire/progress-summary.js'
-import { getLastStreamId } from '../../record/batch.js'
-import type { RecordDigest } from '../../record/digest.js'
-import { getLastKnownAddress } from '../../record/member-address.js'
+} from '../wire/progress-summary.ts'
+import { getLastStreamId } from '../../record/batch.ts'
+import type { RecordDigest } from '../../record/digest.ts'
+import { getLastKnownAddress } from '../../record/member-address.ts'
 import {
   findRingMember,
   getClusterId,
   type Move,
   type RecordMember,
   type RingRecord,
-} from '../../record/record.js'
+} from '../../record/record.ts'
 import {
   decodeStreamedMoves,
   decodeEpoch,
@@ -54,9 +54,9 @@ import {
   encodeEpoch,
   type BootstrapOffer,
   type GossipedRingState,
-} from '../wire/ring-metadata.js'
-import { DEFAULT_LOCK_TTL_MS } from '../../lock-durations.js'
-import { decodeCaughtUpGeneration } from '../wire/caught-up-metadata.js'
+} from '../wire/ring-metadata.ts'
+import { DEFAULT_LOCK_TTL_MS } from '../../lock-durations.ts'
+import { decodeCaughtUpGeneration } from '../wire/caught-up-metadata.ts'
 
 /**
  * How long ephemeral members must be absent before the rest move on to a new ring. Removing a

@@ -3,11 +3,11 @@
  * it does after an outage longer than `minTombstoneAge`. Otherwise the next restart would leave a
  * dead member unknown, and autoReplace could not tell it from one that has left on purpose.
  */
-import type { RingDeps } from './ring-deps.js'
-import type { Millis } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { MAX_RECORD_MEMBERS } from '../../record/record.js'
-import { encodeHostIds, ringKeys } from '../wire/durable-ring.js'
+import type { RingDeps } from './ring-deps.ts'
+import type { Millis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { MAX_RECORD_MEMBERS } from '../../record/record.ts'
+import { encodeHostIds, ringKeys } from '../wire/durable-ring.ts'
 
 /** The list shrinks whenever a member reappears, so writes are rate-limited. */
 const WRITE_INTERVAL_MS: Millis = 60_000

@@ -1,8 +1,8 @@
 /** The events that report newly applied ring records. */
-import { diffCustomSettings } from '../../cluster-settings.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
-import { describeReasons, readReasons } from '../../record/record-reasons.js'
-import type { RingEvent } from '../../ring-event.js'
+import { diffCustomSettings } from '../../cluster-settings.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
+import { describeReasons, readReasons } from '../../record/record-reasons.ts'
+import type { RingEvent } from '../../ring-event.ts'
 
 /** @param previous the record that was in effect before `records`, if any */
 export function listRecordEvents(

@@ -1,5 +1,5 @@
-import type { Peers } from './peers.js'
-import type { RingOutbox } from './ring-outbox.js'
+import type { Peers } from './peers.ts'
+import type { RingOutbox } from './ring-outbox.ts'
 
 /** How the components of ring consensus reach other nodes, and what they know about them. */
 export interface RingDeps {

@@ -6,11 +6,11 @@
  * A failed write is retried until it succeeds (only the newest write per key). The ring's
  * components therefore need no failure handling: a failing disk looks like a slow one.
  */
-import { NEVER, type Address, type Millis, type Ticket } from '../../../base/machine.js'
-import type { GossipCommand } from '../../../gossip/command.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { RingMessageBody } from '../wire/message.js'
-import type { RingEvent } from '../../ring-event.js'
+import { NEVER, type Address, type Millis, type Ticket } from '../../../base/machine.ts'
+import type { GossipCommand } from '../../../gossip/command.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { RingMessageBody } from '../wire/message.ts'
+import type { RingEvent } from '../../ring-event.ts'
 
 /**
  * Delay before a failed write is retried. Doubles with each consecutive failure, up to the maximum.

@@ -9,13 +9,13 @@
  * the countdowns start over if a majority of the voters has restarted together. Every majority then
  * has a voter that has not relied on its wall clock for the length of that outage.
  */
-import type { Millis } from '../../../base/machine.js'
-import type { HostId, Identity } from '../../../gossip/identity.js'
-import type { WallTime } from '../../../gossip/table/wall-time.js'
-import { parseClusterSettings } from '../../cluster-settings.js'
-import { getRingVoters, majority, type RingRecord } from '../../record/record.js'
-import { encodeCountdowns, ringKeys, type SavedCountdown } from '../wire/durable-ring.js'
-import type { RingDeps } from './ring-deps.js'
+import type { Millis } from '../../../base/machine.ts'
+import type { HostId, Identity } from '../../../gossip/identity.ts'
+import type { WallTime } from '../../../gossip/table/wall-time.ts'
+import { parseClusterSettings } from '../../cluster-settings.ts'
+import { getRingVoters, majority, type RingRecord } from '../../record/record.ts'
+import { encodeCountdowns, ringKeys, type SavedCountdown } from '../wire/durable-ring.ts'
+import type { RingDeps } from './ring-deps.ts'
 
 /** Also the least progress that is worth a write. Shorter than the interval at which the rules poll. */
 const WRITE_INTERVAL_MS: Millis = 20_000

@@ -5,17 +5,17 @@
  * Members affected by a movement receive each new ring record directly, and acknowledge it directly
  * to the next proposers. With gossip alone, a barrier among a thousand nodes would take seconds.
  */
-import type { HostId } from '../../../gossip/identity.js'
-import type { Peers } from '../state/peers.js'
-import { getLockHandoverId, getStaleLockVoterAckId } from '../../plan/lock-voter-reports.js'
-import { sortByRank } from '../../plan/member-rank.js'
-import { getAffectedReplicas } from '../../plan/affected-ranges.js'
-import type { PlannerInputs } from '../../plan/plan.js'
-import { getLastStreamId } from '../../record/batch.js'
-import type { RecordDigest } from '../../record/digest.js'
-import { hasSpaceForAcks } from '../../plan/record-size.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
-import { type Move, type RingRecord, getRingVoters } from '../../record/record.js'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { Peers } from '../state/peers.ts'
+import { getLockHandoverId, getStaleLockVoterAckId } from '../../plan/lock-voter-reports.ts'
+import { sortByRank } from '../../plan/member-rank.ts'
+import { getAffectedReplicas } from '../../plan/affected-ranges.ts'
+import type { PlannerInputs } from '../../plan/plan.ts'
+import { getLastStreamId } from '../../record/batch.ts'
+import type { RecordDigest } from '../../record/digest.ts'
+import { hasSpaceForAcks } from '../../plan/record-size.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
+import { type Move, type RingRecord, getRingVoters } from '../../record/record.ts'
 
 /** The local node's acknowledgements. Those of other nodes come from `Peers`. */
 export interface LocalAcks {

@@ -10,14 +10,14 @@
  * first stream. A later withdrawal only takes tasks away from a stream, so its acknowledgement
  * stays true.
  */
-import { rangeContains, type Range } from '../../../ring/range.js'
-import { diffPlacements } from '../../../ring/transfer.js'
-import { getMovePlacements } from '../../plan/affected-ranges.js'
-import { sortUnique } from '../../../base/sort-unique.js'
-import { withMembers } from '../../plan/move-effects.js'
-import { getBatchKind, listStreamIds, listWithdrawalEpochs } from '../../record/batch.js'
-import { getKeyspaceLabel, type Move, type RingRecord } from '../../record/record.js'
-import { getTaskKey, type PendingStream, type RangeStreamTask } from '../../ring-event.js'
+import { rangeContains, type Range } from '../../../ring/range.ts'
+import { diffPlacements } from '../../../ring/transfer.ts'
+import { getMovePlacements } from '../../plan/affected-ranges.ts'
+import { sortUnique } from '../../../base/sort-unique.ts'
+import { withMembers } from '../../plan/move-effects.ts'
+import { getBatchKind, listStreamIds, listWithdrawalEpochs } from '../../record/batch.ts'
+import { getKeyspaceLabel, type Move, type RingRecord } from '../../record/record.ts'
+import { getTaskKey, type PendingStream, type RangeStreamTask } from '../../ring-event.ts'
 
 /** A movement, with a record that has all its nodes as members. */
 type MoveVersion = readonly [record: RingRecord, move: Move]

@@ -2,10 +2,10 @@
  * Finds the evidence on which a store may delete a keyspace. That the record does not list it is
  * none: a ring that was restored from a backup lacks the keyspaces that were created since.
  */
-import { DROPPED_KEYSPACES_SETTING } from '../../cluster-settings.js'
-import { wasDroppedAfter } from '../../plan/supersession.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
-import { getKeyspaceLabel, type RingRecord } from '../../record/record.js'
+import { DROPPED_KEYSPACES_SETTING } from '../../cluster-settings.ts'
+import { wasDroppedAfter } from '../../plan/supersession.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
+import { getKeyspaceLabel, type RingRecord } from '../../record/record.ts'
 
 /**
  * Returns the labels of the keyspaces that were dropped on the way to the last record of `history`.

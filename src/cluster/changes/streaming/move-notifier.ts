@@ -2,10 +2,10 @@
  * Notifications for an external data plane: which ranges to stream, and which to delete. A listener
  * that reconnects receives the current state, not the history.
  */
-import type { Millis } from '../../../base/machine.js'
-import { toMoveId } from '../../record/batch.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
-import type { CleanupPermission, PendingStream } from '../../ring-event.js'
+import type { Millis } from '../../../base/machine.ts'
+import { toMoveId } from '../../record/batch.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
+import type { CleanupPermission, PendingStream } from '../../ring-event.ts'
 
 /**
  * Delay before a data plane that has not finished its cleanup is reminded, so that failed deletions

@@ -2,12 +2,12 @@
  * Merges the progress reports that a relay or the collector receives, and decides when to pass the
  * result on. See `state/member-groups.ts` for these roles.
  */
-import { BoundedMap } from '../../../base/bounded-map.js'
-import { NEVER, type Millis } from '../../../base/machine.js'
-import { mergeProgressRuns, toProgressRuns, type ProgressRuns } from '../wire/progress-summary.js'
-import type { RecordDigest } from '../../record/digest.js'
-import { MAX_RECORD_MEMBERS } from '../../record/record.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
+import { BoundedMap } from '../../../base/bounded-map.ts'
+import { NEVER, type Millis } from '../../../base/machine.ts'
+import { mergeProgressRuns, toProgressRuns, type ProgressRuns } from '../wire/progress-summary.ts'
+import type { RecordDigest } from '../../record/digest.ts'
+import { MAX_RECORD_MEMBERS } from '../../record/record.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
 
 /** Reports may arrive before their record does, and late ones after the next record. */
 const MAX_TRACKED_RECORDS = 4

@@ -12,36 +12,36 @@
  * example because it is stuck at an old record or cut off from the voters, it updates its entries
  * after all. So whatever fails, its peers eventually learn its true state.
  */
-import type { RingDeps } from '../state/ring-deps.js'
-import { NEVER, type Millis } from '../../../base/machine.js'
+import type { RingDeps } from '../state/ring-deps.ts'
+import { NEVER, type Millis } from '../../../base/machine.ts'
 import {
   CLEANED_METADATA_KEY,
   PROGRESS_METADATA_KEY,
   RING_METADATA_KEY,
   STORE_EPOCH_METADATA_KEY,
   STREAMED_METADATA_KEY,
-} from '../../../base/metadata-keys.js'
-import type { HostId } from '../../../gossip/identity.js'
+} from '../../../base/metadata-keys.ts'
+import type { HostId } from '../../../gossip/identity.ts'
 import {
   encodeProgressSummary,
   getProgressFlags,
   getStreamedFlag,
   PROGRESS,
-} from '../wire/progress-summary.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
-import { findMemberIndex, getRingVoters, isVoter, type RingRecord } from '../../record/record.js'
+} from '../wire/progress-summary.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
+import { findMemberIndex, getRingVoters, isVoter, type RingRecord } from '../../record/record.ts'
 import {
   decodeEpoch,
   decodeStreamedMoves,
   encodeEpoch,
   encodeRingState,
   type GossipedRingState,
-} from '../wire/ring-metadata.js'
-import { listAwaitedStreamIds, type LocalAcks } from './acks.js'
-import type { RecordLog } from '../state/log.js'
-import { findCollector, findRelay, usesMemberGroups } from '../state/member-groups.js'
-import type { RingMessageHeader, RingMessageOf } from '../wire/message.js'
-import { ProgressAggregator } from './progress-aggregator.js'
+} from '../wire/ring-metadata.ts'
+import { listAwaitedStreamIds, type LocalAcks } from './acks.ts'
+import type { RecordLog } from '../state/log.ts'
+import { findCollector, findRelay, usesMemberGroups } from '../state/member-groups.ts'
+import type { RingMessageHeader, RingMessageOf } from '../wire/message.ts'
+import { ProgressAggregator } from './progress-aggregator.ts'
 
 /** A relay's message is cheap. A summary reaches every member, so the collector slows down. */
 const RELAY_DELAY = { initial: 100, max: 400 } as const

@@ -6,13 +6,13 @@
  * - a majority of the voters is up, since a partitioned node may have missed a newer record;
  * - the grace period `cleanupDelay` has passed since then.
  */
-import { memoize } from '../../../base/cache.js'
-import { NEVER, type Millis } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { getPlacement, listReplicatedPositions } from '../../../ring/placement.js'
-import { describeReplication } from '../../../ring/replication.js'
-import type { Peers } from '../state/peers.js'
-import { getTokenRing } from '../../plan/layout.js'
+import { memoize } from '../../../base/cache.ts'
+import { NEVER, type Millis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { getPlacement, listReplicatedPositions } from '../../../ring/placement.ts'
+import { describeReplication } from '../../../ring/replication.ts'
+import type { Peers } from '../state/peers.ts'
+import { getTokenRing } from '../../plan/layout.ts'
 import {
   getKeyspaceLabel,
   majority,
@@ -20,13 +20,13 @@ import {
   getNodeName,
   getRingVoters,
   type RingRecord,
-} from '../../record/record.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
-import type { CleanupPermission, ObsoleteRange } from '../../ring-event.js'
-import type { RingOutbox } from '../state/ring-outbox.js'
-import { getAppliedEpoch, type LocalAcks } from './acks.js'
-import { findDrops, listDeletable } from './dropped-keyspaces.js'
-import type { RingDeps } from '../state/ring-deps.js'
+} from '../../record/record.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
+import type { CleanupPermission, ObsoleteRange } from '../../ring-event.ts'
+import type { RingOutbox } from '../state/ring-outbox.ts'
+import { getAppliedEpoch, type LocalAcks } from './acks.ts'
+import { findDrops, listDeletable } from './dropped-keyspaces.ts'
+import type { RingDeps } from '../state/ring-deps.ts'
 
 interface RangeCleanupOptions {
   readonly self: HostId

@@ -11,22 +11,22 @@
  *
  * A barrier is a wait until enough replicas have applied an epoch; see `plan/barriers.ts`.
  */
-import { STORE_EPOCH_METADATA_KEY, STREAMED_METADATA_KEY } from '../../../base/metadata-keys.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { ringKeys } from '../wire/durable-ring.js'
-import type { Peers } from '../state/peers.js'
-import { getAffectedReplicas } from '../../plan/affected-ranges.js'
-import { excuseRemoteReplicas } from '../../plan/local-replacement.js'
-import { getLockHandoverId, getStaleLockVoterAckId } from '../../plan/lock-voter-reports.js'
-import { filterSurvivors } from '../../plan/barriers.js'
-import { getLastStreamId, listStreamIds, toMoveId } from '../../record/batch.js'
-import { findKeyspaceByLabel, majority, type Move, type RingRecord } from '../../record/record.js'
-import { getTaskKey, type PendingStream } from '../../ring-event.js'
-import { encodeStreamedMoves, encodeEpoch } from '../wire/ring-metadata.js'
-import { DurableMetadata, type MetadataPublisher, type RingOutbox } from '../state/ring-outbox.js'
-import { getAppliedEpoch, type LocalAcks } from './acks.js'
-import { planStreams } from './batch-streams.js'
-import { planStreamTasks } from './stream-tasks.js'
+import { STORE_EPOCH_METADATA_KEY, STREAMED_METADATA_KEY } from '../../../base/metadata-keys.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { ringKeys } from '../wire/durable-ring.ts'
+import type { Peers } from '../state/peers.ts'
+import { getAffectedReplicas } from '../../plan/affected-ranges.ts'
+import { excuseRemoteReplicas } from '../../plan/local-replacement.ts'
+import { getLockHandoverId, getStaleLockVoterAckId } from '../../plan/lock-voter-reports.ts'
+import { filterSurvivors } from '../../plan/barriers.ts'
+import { getLastStreamId, listStreamIds, toMoveId } from '../../record/batch.ts'
+import { findKeyspaceByLabel, majority, type Move, type RingRecord } from '../../record/record.ts'
+import { getTaskKey, type PendingStream } from '../../ring-event.ts'
+import { encodeStreamedMoves, encodeEpoch } from '../wire/ring-metadata.ts'
+import { DurableMetadata, type MetadataPublisher, type RingOutbox } from '../state/ring-outbox.ts'
+import { getAppliedEpoch, type LocalAcks } from './acks.ts'
+import { planStreams } from './batch-streams.ts'
+import { planStreamTasks } from './stream-tasks.ts'
 
 interface RangeStreamingOptions {
   readonly self: HostId

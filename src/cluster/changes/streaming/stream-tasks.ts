@@ -2,29 +2,29 @@
  * Lists the ranges that a node streams in a movement, and the replicas that each must come from. A
  * refill streams a range to a node that already replicates it but may have missed writes.
  */
-import type { HostId } from '../../../gossip/identity.js'
-import type { Member } from '../../../ring/member.js'
-import { getEffectiveLocation } from '../../../ring/placement.js'
-import { listImportedRanges, type ImportedRange } from '../../../ring/prefill.js'
-import { rangeContains } from '../../../ring/range.js'
-import type { Refill } from '../../../ring/refill.js'
-import type { Replication } from '../../../ring/replication.js'
-import type { Transfer } from '../../../ring/transfer.js'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { Member } from '../../../ring/member.ts'
+import { getEffectiveLocation } from '../../../ring/placement.ts'
+import { listImportedRanges, type ImportedRange } from '../../../ring/prefill.ts'
+import { rangeContains } from '../../../ring/range.ts'
+import type { Refill } from '../../../ring/refill.ts'
+import type { Replication } from '../../../ring/replication.ts'
+import type { Transfer } from '../../../ring/transfer.ts'
 import {
   computeMoveRefills,
   computeMoveTransfers,
   getMovePlacements,
   mustMergeSources,
-} from '../../plan/affected-ranges.js'
-import { countQuorumOverlap, isLocalReplacement } from '../../plan/local-replacement.js'
+} from '../../plan/affected-ranges.ts'
+import { countQuorumOverlap, isLocalReplacement } from '../../plan/local-replacement.ts'
 import {
   getKeyspaceLabel,
   majority,
   type RecordKeyspace,
   type Move,
   type RingRecord,
-} from '../../record/record.js'
-import type { RangeStreamTask, SourceQuorum } from '../../ring-event.js'
+} from '../../record/record.ts'
+import type { RangeStreamTask, SourceQuorum } from '../../ring-event.ts'
 
 /**
  * Returns the stream tasks of one node in a movement. Each task names a range and either one source

@@ -2,7 +2,7 @@
  * The build that an agent runs. Each agent gossips its own, so that an operator can follow a
  * rolling upgrade from any node. The value is text, which `gossipinfo` of any version can show.
  */
-import { encodeUtf8, readUtf8 } from '../../../base/utf8.js'
+import { encodeUtf8, readUtf8 } from '../../../base/utf8.ts'
 
 /** Identifies a build of Murmuration. */
 export interface BuildInfo {

@@ -3,13 +3,13 @@
  * keyspaces, from which dry runs estimate bytes, and with the disk space that streaming may use.
  * Republished only after a change of more than 10 %, or after a cleanup.
  */
-import { LOAD_METADATA_KEY, findMetadataValue } from '../../../base/metadata-keys.js'
-import { decodePrefix, encodeToBytes, list, pair, u32, roundedVarint } from '../../../base/codec.js'
-import { encodeUtf8 } from '../../../base/utf8.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { MemberView } from '../../../gossip/view.js'
-import { hashKey } from '../../../ring/token.js'
-import { getKeyspaceLabel, type RecordKeyspace } from '../../record/record.js'
+import { LOAD_METADATA_KEY, findMetadataValue } from '../../../base/metadata-keys.ts'
+import { decodePrefix, encodeToBytes, list, pair, u32, roundedVarint } from '../../../base/codec.ts'
+import { encodeUtf8 } from '../../../base/utf8.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { MemberView } from '../../../gossip/view.ts'
+import { hashKey } from '../../../ring/token.ts'
+import { getKeyspaceLabel, type RecordKeyspace } from '../../record/record.ts'
 
 /** The smallest change worth gossiping, as a fraction of the last published size. */
 const MIN_RELATIVE_CHANGE = 0.1

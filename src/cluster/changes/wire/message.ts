@@ -17,7 +17,7 @@
  * Records travel as deltas (`paxos/delta-messages.ts`), and a message that
  * exceeds a frame travels in chunks (`paxos/chunked-messages.ts`).
  */
-import { address } from '../../../base/address.js'
+import { address } from '../../../base/address.ts'
 import {
   blob,
   flag,
@@ -31,11 +31,11 @@ import {
   u32,
   union,
   type Infer,
-} from '../../../base/codec.js'
-import type { Address } from '../../../base/machine.js'
-import { PlannerInputs } from '../../plan/plan.js'
-import { ProgressRuns } from './progress-summary.js'
-import { RecordDelta } from '../../record/delta.js'
+} from '../../../base/codec.ts'
+import type { Address } from '../../../base/machine.ts'
+import { PlannerInputs } from '../../plan/plan.ts'
+import { ProgressRuns } from './progress-summary.ts'
+import { RecordDelta } from '../../record/delta.ts'
 import {
   MAX_RECORD_BYTES,
   MAX_RING_MESSAGE_BYTES,
@@ -44,9 +44,9 @@ import {
   hostId,
   name,
   tryEncode,
-} from '../../record/fields.js'
-import { MAX_RECORD_MEMBERS } from '../../record/record.js'
-import { MAX_STREAMED_MOVES } from './ring-metadata.js'
+} from '../../record/fields.ts'
+import { MAX_RECORD_MEMBERS } from '../../record/record.ts'
+import { MAX_STREAMED_MOVES } from './ring-metadata.ts'
 
 /** The first byte of every ring message. Gossip messages start with their version instead. */
 const RING_MAGIC_BYTE = 0x52

@@ -6,17 +6,17 @@
  * A summary only ever adds to what a member has gossiped itself, and only with what that member
  * has reported after persisting it.
  */
-import { partitionPoint } from '../../../base/binary-search.js'
-import { memoize } from '../../../base/cache.js'
-import { checked, decodePrefix, list, pair, struct, type Infer } from '../../../base/codec.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { getAffectedReplicas } from '../../plan/affected-ranges.js'
-import { getLastStreamId } from '../../record/batch.js'
-import type { RecordDigest } from '../../record/digest.js'
-import { count, digest, encodeOrThrow } from '../../record/fields.js'
-import type { EncodedRecord } from '../../record/record-codec.js'
-import { findMemberIndex, type RingRecord } from '../../record/record.js'
-import { getSizeThresholds } from '../../record/size-thresholds.js'
+import { partitionPoint } from '../../../base/binary-search.ts'
+import { memoize } from '../../../base/cache.ts'
+import { checked, decodePrefix, list, pair, struct, type Infer } from '../../../base/codec.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { getAffectedReplicas } from '../../plan/affected-ranges.ts'
+import { getLastStreamId } from '../../record/batch.ts'
+import type { RecordDigest } from '../../record/digest.ts'
+import { count, digest, encodeOrThrow } from '../../record/fields.ts'
+import type { EncodedRecord } from '../../record/record-codec.ts'
+import { findMemberIndex, type RingRecord } from '../../record/record.ts'
+import { getSizeThresholds } from '../../record/size-thresholds.ts'
 
 /** Bit flags for a member's progress with a record. */
 export const PROGRESS = {

@@ -3,7 +3,7 @@
  * requests, and the movements that it has finished streaming. If this metadata is lost, changes
  * take longer, but safety does not depend on it.
  */
-import { memoize } from '../../../base/cache.js'
+import { memoize } from '../../../base/cache.ts'
 import {
   decodePrefix,
   checked,
@@ -15,9 +15,9 @@ import {
   u32,
   withWriter,
   type Infer,
-} from '../../../base/codec.js'
-import { digestHex, NO_DIGEST } from '../../record/digest.js'
-import { encodeOrThrow, count, digest, name } from '../../record/fields.js'
+} from '../../../base/codec.ts'
+import { digestHex, NO_DIGEST } from '../../record/digest.ts'
+import { encodeOrThrow, count, digest, name } from '../../record/fields.ts'
 
 /** One entry for each of `MAX_CONCURRENT_MOVES` movements, plus one for the locks. */
 export const MAX_STREAMED_MOVES = 65

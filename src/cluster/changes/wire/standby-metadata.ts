@@ -2,9 +2,9 @@
  * What an agent with the setting `standby` gossips until it is a member. The key keeps the agent out
  * of a bootstrap. Its value says whether the agent is idle, or may yet replace its former instance.
  */
-import { findMetadataValue, STANDBY_METADATA_KEY } from '../../../base/metadata-keys.js'
-import type { MemberView } from '../../../gossip/view.js'
-import { findNamedNode, type RingRecord } from '../../record/record.js'
+import { findMetadataValue, STANDBY_METADATA_KEY } from '../../../base/metadata-keys.ts'
+import type { MemberView } from '../../../gossip/view.ts'
+import { findNamedNode, type RingRecord } from '../../record/record.ts'
 
 export function encodeStandby(isIdle: boolean): Uint8Array {
   return Uint8Array.of(Number(isIdle))

@@ -2,13 +2,13 @@
  * Gossip metadata in which a node publishes its streaming progress, so that every agent can display
  * it.
  */
-import { msg, setting, type MessageText } from '../../../base/message.js'
-import { isLiveMember } from '../../../gossip/member-status.js'
+import { msg, setting, type MessageText } from '../../../base/message.ts'
+import { isLiveMember } from '../../../gossip/member-status.ts'
 import {
   STORE_KIND_METADATA_KEY,
   STREAMING_METADATA_KEY,
   findMetadataValue,
-} from '../../../base/metadata-keys.js'
+} from '../../../base/metadata-keys.ts'
 import {
   mapCodec,
   decodePrefix,
@@ -22,10 +22,10 @@ import {
   roundedVarint,
   type Codec,
   type Infer,
-} from '../../../base/codec.js'
-import { readUtf8 } from '../../../base/utf8.js'
-import type { GossipView } from '../../../gossip/view.js'
-import type { HostId } from '../../../gossip/identity.js'
+} from '../../../base/codec.ts'
+import { readUtf8 } from '../../../base/utf8.ts'
+import type { GossipView } from '../../../gossip/view.ts'
+import type { HostId } from '../../../gossip/identity.ts'
 
 /** How often the data plane publishes its progress. */
 export const STREAMING_REPORT_INTERVAL_MS = 2000

@@ -2,16 +2,16 @@
  * RPC between application instances. It uses the agent's port, but separate connections from row
  * traffic, because a call may take long and must not delay row requests.
  */
-import type { Address, Millis } from '../../../base/machine.js'
-import { RpcError, type CallOptions, type Rpc, type Service } from '../../../base/rpc.js'
-import { ServiceRouter } from '../../common/core/rpc/service-router.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { wasStopPlanned } from '../../../reports/stability.js'
-import type { AgentEventListener } from '../../../agent/events/journal.js'
-import { deferred, type Deferred } from '../../../agent/system/deferred.js'
-import type { Scope } from '../../../agent/system/scope.js'
-import type { Host, PeerRpc } from '../../../agent/feature.js'
-import { createNodeRpc } from '../../common/agent/rpc/node-rpc.js'
+import type { Address, Millis } from '../../../base/machine.ts'
+import { RpcError, type CallOptions, type Rpc, type Service } from '../../../base/rpc.ts'
+import { ServiceRouter } from '../../common/core/rpc/service-router.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { wasStopPlanned } from '../../../reports/stability.ts'
+import type { AgentEventListener } from '../../../agent/events/journal.ts'
+import { deferred, type Deferred } from '../../../agent/system/deferred.ts'
+import type { Scope } from '../../../agent/system/scope.ts'
+import type { Host, PeerRpc } from '../../../agent/feature.ts'
+import { createNodeRpc } from '../../common/agent/rpc/node-rpc.ts'
 
 /** How long an agent that has announced its stop keeps running for the calls in flight. */
 const FINISH_TIMEOUT_MS: Millis = 5000

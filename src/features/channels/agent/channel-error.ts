@@ -1,5 +1,5 @@
 /** The errors of channels, each with a suggested next step. */
-import { AdvisedError, type AdviceByCode } from '../../../agent/advised-error.js'
+import { AdvisedError, type AdviceByCode } from '../../../agent/advised-error.ts'
 
 const ADVICE_BY_CODE = {
   'channel.absent': [true, 'Send to an instance listed in `others`.'],

@@ -5,18 +5,18 @@
  * order. Nothing is retried on another route, so delivery stays at most once. When the route
  * changes, a message on the old one may arrive late, and `delivery-order.ts` rejects it.
  */
-import type { Millis } from '../../../base/machine.js'
-import { RpcError, ServiceRejection, unknownMethodError, type Service } from '../../../base/rpc.js'
-import { MAX_TIMER_MS } from '../../../base/timers.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { ApplicationRpc } from './application-rpc.js'
+import type { Millis } from '../../../base/machine.ts'
+import { RpcError, ServiceRejection, unknownMethodError, type Service } from '../../../base/rpc.ts'
+import { MAX_TIMER_MS } from '../../../base/timers.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { ApplicationRpc } from './application-rpc.ts'
 import {
   ABSENT_CODE,
   decodeRelayedChunk,
   encodeRelayedChunk,
   RELAYED_METHOD,
   SERVICE_PREFIX,
-} from './channel-codec.js'
+} from './channel-codec.ts'
 
 export const RELAY_SERVICE_PREFIX = 'channel-relay'
 const FORWARD_METHOD = `${RELAY_SERVICE_PREFIX}/forward`

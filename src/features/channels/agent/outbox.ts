@@ -4,8 +4,8 @@
  * flight. A batch is encoded as soon as it is full, so a long queue takes little more memory than
  * its bytes, and none of the JavaScript heap.
  */
-import { assertDefined } from '../../../base/assert.js'
-import { decodeBinaryJson, encodeBinaryJson } from './binary-json.js'
+import { assertDefined } from '../../../base/assert.ts'
+import { decodeBinaryJson, encodeBinaryJson } from './binary-json.ts'
 
 const KIB = 1024
 /** Only reached by an instance that has stalled, or by a burst of over a million messages. */

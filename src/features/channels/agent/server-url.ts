@@ -1,8 +1,8 @@
 /** Advertises the URL of the application's HTTP server to its other instances. */
-import { joinAddress } from '../../../base/address.js'
-import type { Address } from '../../../base/machine.js'
-import { getReachableAddress } from '../../../agent/api/api-metadata.js'
-import type { HttpServer } from '../../../agent/process/server-shutdown.js'
+import { joinAddress } from '../../../base/address.ts'
+import type { Address } from '../../../base/machine.ts'
+import { getReachableAddress } from '../../../agent/api/api-metadata.ts'
+import type { HttpServer } from '../../../agent/process/server-shutdown.ts'
 
 /** Sets the agent's `url` once the server listens, unless the application has set it. */
 export function publishServerUrl(

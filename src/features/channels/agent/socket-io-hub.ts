@@ -7,15 +7,15 @@
  */
 import { MessageType, type ClusterMessage } from 'socket.io-adapter'
 import * as v from 'valibot'
-import type { AgentCore } from '../../../agent/agent-interface.js'
-import { errorMessage } from '../../../base/error-details.js'
-import type { Millis } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { ChannelsFacade } from '../index.js'
-import { decodeBinaryJson, encodeBinaryJson } from './binary-json.js'
-import { ChannelError, type ChannelErrorCode } from './channel-error.js'
-import type { ProgramChannel } from './channels.js'
-import { decodeBatch, InstanceOutbox, OutboxBudget, type DeliveryListener } from './outbox.js'
+import type { AgentCore } from '../../../agent/agent-interface.ts'
+import { errorMessage } from '../../../base/error-details.ts'
+import type { Millis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { ChannelsFacade } from '../index.ts'
+import { decodeBinaryJson, encodeBinaryJson } from './binary-json.ts'
+import { ChannelError, type ChannelErrorCode } from './channel-error.ts'
+import type { ProgramChannel } from './channels.ts'
+import { decodeBatch, InstanceOutbox, OutboxBudget, type DeliveryListener } from './outbox.ts'
 
 /** The adapter of one namespace, as the hub sees it. */
 export interface NamespaceAdapter {

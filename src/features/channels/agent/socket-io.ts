@@ -13,12 +13,12 @@ import {
   type ClusterResponse,
   type Room,
 } from 'socket.io-adapter'
-import type { AgentCore } from '../../../agent/agent-interface.js'
-import { deferred, within, type Deferred } from '../../../agent/system/deferred.js'
-import type { Millis } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { ChannelsFacade } from '../index.js'
-import { AdapterHub, warn, type NamespaceAdapter } from './socket-io-hub.js'
+import type { AgentCore } from '../../../agent/agent-interface.ts'
+import { deferred, within, type Deferred } from '../../../agent/system/deferred.ts'
+import type { Millis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { ChannelsFacade } from '../index.ts'
+import { AdapterHub, warn, type NamespaceAdapter } from './socket-io-hub.ts'
 
 /** The required subset of a socket.io namespace. */
 interface Namespace {

@@ -2,12 +2,12 @@
  * Describes the six steps of a ring change, for the live view and the dashboard. In a small cluster,
  * a step's title and text together fit 80 columns.
  */
-import { decodeChangeLabel, toNounPhrase } from '../../../base/change-labels.js'
-import { formatList } from '../../../base/format-list.js'
-import { formatSeconds } from '../../../base/quantity.js'
-import { formatShare, getShownShare } from '../../../cli/layout/ownership.js'
-import { REBALANCE_STEPS } from '../core/rebalance-steps.js'
-import { hasGained, hasHandedOver, type ChangeSteps, type OwnershipChange } from './change-steps.js'
+import { decodeChangeLabel, toNounPhrase } from '../../../base/change-labels.ts'
+import { formatList } from '../../../base/format-list.ts'
+import { formatSeconds } from '../../../base/quantity.ts'
+import { formatShare, getShownShare } from '../../../cli/layout/ownership.ts'
+import { REBALANCE_STEPS } from '../core/rebalance-steps.ts'
+import { hasGained, hasHandedOver, type ChangeSteps, type OwnershipChange } from './change-steps.ts'
 
 export interface ChangeDescription {
   readonly title: string

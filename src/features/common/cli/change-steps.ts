@@ -3,10 +3,10 @@
  * agent. Nothing is inferred: a step for which no report has evidence stays unobserved. The live
  * view and the dashboard both use it.
  */
-import { decodeChangeLabel } from '../../../base/change-labels.js'
-import { getShownShare } from '../../../cli/layout/ownership.js'
-import type { MovesResponse } from '../../../client/change-schemas.js'
-import type { ClusterStatus, NodeStatus } from '../../../reports/status.js'
+import { decodeChangeLabel } from '../../../base/change-labels.ts'
+import { getShownShare } from '../../../cli/layout/ownership.ts'
+import type { MovesResponse } from '../../../client/change-schemas.ts'
+import type { ClusterStatus, NodeStatus } from '../../../reports/status.ts'
 
 type EpochVotes = NonNullable<MovesResponse['votes']>[number]
 type ReportedNode = Pick<

@@ -6,8 +6,8 @@ import { randomUUID } from 'node:crypto'
 import { link, readFile, rename, rm, stat, utimes } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { errorCodes } from '../../../base/error-details.js'
-import { createNewFile } from '../../../cli/text-files.js'
+import { errorCodes } from '../../../base/error-details.ts'
+import { createNewFile } from '../../../cli/text-files.ts'
 
 const POLL_INTERVAL_MS = 25
 /**

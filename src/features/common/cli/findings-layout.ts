@@ -1,10 +1,10 @@
 /** The output of `murmur doctor`: for each problem its causes, impact, steps and runbook link. */
-import type { DoctorResponse } from '../../../client/change-schemas.js'
-import { summarizeImpact } from '../core/diagnosis/impact.js'
-import { describeFailures } from '../core/diagnosis/single-failures.js'
-import { wrapParagraph } from '../../../cli/terminal/clip.js'
-import { formatSteps, type TextFormat } from '../../../cli/layout/advice.js'
-import { formatTolerance, formatUnknownNodes } from './headline.js'
+import type { DoctorResponse } from '../../../client/change-schemas.ts'
+import { summarizeImpact } from '../core/diagnosis/impact.ts'
+import { describeFailures } from '../core/diagnosis/single-failures.ts'
+import { wrapParagraph } from '../../../cli/terminal/clip.ts'
+import { formatSteps, type TextFormat } from '../../../cli/layout/advice.ts'
+import { formatTolerance, formatUnknownNodes } from './headline.ts'
 
 type Finding = DoctorResponse['findings'][number]
 

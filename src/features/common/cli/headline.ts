@@ -1,21 +1,21 @@
 /**
  * The state of the cluster for `murmur top` and the dashboard: main problem and fault tolerance.
  */
-import { SAFE_STOP_COMMAND } from '../../../base/advice.js'
-import { formatCount } from '../../../base/quantity.js'
-import { formatList } from '../../../base/format-list.js'
+import { SAFE_STOP_COMMAND } from '../../../base/advice.ts'
+import { formatCount } from '../../../base/quantity.ts'
+import { formatList } from '../../../base/format-list.ts'
 import {
   command,
   msg,
   renderMessage,
   type MessageStyle,
   type MessageText,
-} from '../../../base/message.js'
-import type { DoctorResponse, MovesResponse } from '../../../client/change-schemas.js'
-import { formatNameList } from '../../../cli/layout/names.js'
-import { withVerb } from '../../../reports/findings/definition.js'
-import { summarizeImpact } from '../core/diagnosis/impact.js'
-import { getStepMessages } from '../../../client/received-advice.js'
+} from '../../../base/message.ts'
+import type { DoctorResponse, MovesResponse } from '../../../client/change-schemas.ts'
+import { formatNameList } from '../../../cli/layout/names.ts'
+import { withVerb } from '../../../reports/findings/definition.ts'
+import { summarizeImpact } from '../core/diagnosis/impact.ts'
+import { getStepMessages } from '../../../client/received-advice.ts'
 
 export interface Headline {
   /** The cause, as one sentence. */

@@ -1,8 +1,8 @@
 /** Formats each replica's version of a row, for `murmur kv replicas` and the dashboard. */
-import { truncateText, escapeText } from '../../../base/escape-text.js'
-import type { ReplicasResponse } from '../../../client/row-schemas.js'
-import { formatTable } from '../../../cli/layout/table.js'
-import { formatDateTime } from '../../../cli/layout/time.js'
+import { truncateText, escapeText } from '../../../base/escape-text.ts'
+import type { ReplicasResponse } from '../../../client/row-schemas.ts'
+import { formatTable } from '../../../cli/layout/table.ts'
+import { formatDateTime } from '../../../cli/layout/time.ts'
 
 type ReplicaVersion = ReplicasResponse['replicas'][number]
 

@@ -1,20 +1,20 @@
 /** Consul's read-only `agent` and `status` routes, which describe the local agent. */
 import { createHash } from 'node:crypto'
-import { HttpResponse } from '../../../agent/api/http-response.js'
-import type { DetailedServiceInstance } from '../../../reports/service-metadata.js'
-import type { CatalogueNode } from '../../services/agent/catalogue-members.js'
-import { ConsulError, MIN_SESSION_TTL_MS, textResponse } from './call.js'
-import { NANOS_PER_MS } from './duration.js'
-import { QUERY_PARAMETERS } from './fields.js'
-import { formatWithChecks } from './private-output.js'
+import { HttpResponse } from '../../../agent/api/http-response.ts'
+import type { DetailedServiceInstance } from '../../../reports/service-metadata.ts'
+import type { CatalogueNode } from '../../services/agent/catalogue-members.ts'
+import { ConsulError, MIN_SESSION_TTL_MS, textResponse } from './call.ts'
+import { NANOS_PER_MS } from './duration.ts'
+import { QUERY_PARAMETERS } from './fields.ts'
+import { formatWithChecks } from './private-output.ts'
 import {
   aggregateStatus,
   renderMember,
   renderNodeMaintenance,
   renderService,
   renderServiceChecks,
-} from './responses.js'
-import type { DiscoveryRequest, DiscoveryRoute, DiscoveryRoutes } from './route.js'
+} from './responses.ts'
+import type { DiscoveryRequest, DiscoveryRoute, DiscoveryRoutes } from './route.ts'
 
 /** The version of Consul with which this API is compared. Clients choose features by it. */
 const CONSUL_VERSION = '1.7.3'

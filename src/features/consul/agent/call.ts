@@ -1,10 +1,10 @@
 /** Helpers for parsing Consul API requests and building their responses and errors. */
-import { tryParseJson } from '../../../base/json.js'
-import type { Millis } from '../../../base/machine.js'
-import { redactSecrets } from '../../../base/secrets.js'
-import { HttpResponse } from '../../../agent/api/http-response.js'
-import { decodePathSegment } from '../../../agent/api/request-validation.js'
-import { tryParseGoDuration } from './duration.js'
+import { tryParseJson } from '../../../base/json.ts'
+import type { Millis } from '../../../base/machine.ts'
+import { redactSecrets } from '../../../base/secrets.ts'
+import { HttpResponse } from '../../../agent/api/http-response.ts'
+import { decodePathSegment } from '../../../agent/api/request-validation.ts'
+import { tryParseGoDuration } from './duration.ts'
 
 /** The same minimum as in Consul. */
 export const MIN_SESSION_TTL_MS: Millis = 10_000

@@ -2,12 +2,12 @@
  * The size limit of the Consul-compatible store, and the doctor's finding when it is nearly
  * reached.
  */
-import { MAX_REGISTER_VALUE_BYTES } from '../../../locks/lock.js'
-import type { Address } from '../../../base/machine.js'
-import { utf8Length } from '../../../base/utf8.js'
-import { createFinding, type Finding } from '../../../reports/finding.js'
-import { serializeDocument, type ConsulDocument, type Term } from './document.js'
-import { formatPatronictlCommand } from './patronictl.js'
+import { MAX_REGISTER_VALUE_BYTES } from '../../../locks/lock.ts'
+import type { Address } from '../../../base/machine.ts'
+import { utf8Length } from '../../../base/utf8.ts'
+import { createFinding, type Finding } from '../../../reports/finding.ts'
+import { serializeDocument, type ConsulDocument, type Term } from './document.ts'
+import { formatPatronictlCommand } from './patronictl.ts'
 
 /**
  * Reserved for small updates, so that a full store still accepts session renewals and leader keys.

@@ -1,12 +1,12 @@
 /** Consul's `catalog` and `health` routes, which cover the whole cluster and can block. */
-import { HttpResponse } from '../../../agent/api/http-response.js'
-import type { Millis } from '../../../base/machine.js'
-import type { DetailedServiceInstance } from '../../../reports/service-metadata.js'
-import type { IndexScope } from '../../services/agent/catalogue-indexes.js'
-import type { CatalogueNode } from '../../services/agent/catalogue-members.js'
-import { blockingQueryHeaders, ConsulError, textResponse } from './call.js'
-import { QUERY_PARAMETERS } from './fields.js'
-import { formatWithChecks } from './private-output.js'
+import { HttpResponse } from '../../../agent/api/http-response.ts'
+import type { Millis } from '../../../base/machine.ts'
+import type { DetailedServiceInstance } from '../../../reports/service-metadata.ts'
+import type { IndexScope } from '../../services/agent/catalogue-indexes.ts'
+import type { CatalogueNode } from '../../services/agent/catalogue-members.ts'
+import { blockingQueryHeaders, ConsulError, textResponse } from './call.ts'
+import { QUERY_PARAMETERS } from './fields.ts'
+import { formatWithChecks } from './private-output.ts'
 import {
   aggregateStatus,
   renderCatalogEntry,
@@ -15,8 +15,8 @@ import {
   renderService,
   renderServiceChecks,
   type ConsulCheck,
-} from './responses.js'
-import type { DiscoveryRequest, DiscoveryRoute, DiscoveryRoutes } from './route.js'
+} from './responses.ts'
+import type { DiscoveryRequest, DiscoveryRoute, DiscoveryRoutes } from './route.ts'
 
 /** The same limits for blocking queries as in Consul. */
 export const MAX_BLOCKING_WAIT_MS: Millis = 600_000

@@ -4,19 +4,19 @@
  * while one is in flight are batched into the next. The agent also follows the register, to serve
  * blocking queries.
  */
-import type { Millis } from '../../../base/machine.js'
-import { utf8Length } from '../../../base/utf8.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { VALUE_REGISTER_PREFIX } from '../../../locks/lock.js'
-import { deferred, type Deferred } from '../../../agent/system/deferred.js'
-import { createNoResponseError } from '../../locks/agent/lock-error.js'
-import type { AgentLocks, ValueResponse, QueryFailure } from '../../locks/agent/locks.js'
-import { EMPTY_DOCUMENT, parseDocument, endSession } from './document.js'
-import type { UpdateResult, ConsulDocument, Term } from './document.js'
-import { trimTermsToFit, fitsInStore, findLargestKey } from './capacity.js'
-import { watchSessions, type ObservedSession, type SessionWatchOptions } from './session-watch.js'
-import { isTermOfDatabase, updateTerms } from './terms.js'
-import { onAbort } from '../../../client/when-aborted.js'
+import type { Millis } from '../../../base/machine.ts'
+import { utf8Length } from '../../../base/utf8.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { VALUE_REGISTER_PREFIX } from '../../../locks/lock.ts'
+import { deferred, type Deferred } from '../../../agent/system/deferred.ts'
+import { createNoResponseError } from '../../locks/agent/lock-error.ts'
+import type { AgentLocks, ValueResponse, QueryFailure } from '../../locks/agent/locks.ts'
+import { EMPTY_DOCUMENT, parseDocument, endSession } from './document.ts'
+import type { UpdateResult, ConsulDocument, Term } from './document.ts'
+import { trimTermsToFit, fitsInStore, findLargestKey } from './capacity.ts'
+import { watchSessions, type ObservedSession, type SessionWatchOptions } from './session-watch.ts'
+import { isTermOfDatabase, updateTerms } from './terms.ts'
+import { onAbort } from '../../../client/when-aborted.ts'
 
 const REGISTER_NAME = `${VALUE_REGISTER_PREFIX}consul`
 

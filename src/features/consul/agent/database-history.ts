@@ -2,19 +2,19 @@
  * `GET /v1/databases/NAME`: the history of a database's PostgreSQL primaries, with the current
  * liveness of their hosts.
  */
-import { formatIsoTime } from '../../../agent/events/iso-time.js'
+import { formatIsoTime } from '../../../agent/events/iso-time.ts'
 import {
   formatDatabaseName,
   type DatabaseHistoryResponse,
-} from '../../../client/database-schemas.js'
-import { getNodeName } from '../../../cluster/record/record.js'
-import { LockError } from '../../locks/agent/lock-error.js'
-import { HttpResponse } from '../../../agent/api/http-response.js'
-import { toLockErrorResponse } from '../../locks/agent/lock-routes.js'
-import { errorResponse } from '../../../agent/api/error-response.js'
-import { collectFindings } from '../../../agent/api/ring-reports.js'
-import type { AgentSources } from '../../../agent/feature.js'
-import type { Term } from './document.js'
+} from '../../../client/database-schemas.ts'
+import { getNodeName } from '../../../cluster/record/record.ts'
+import { LockError } from '../../locks/agent/lock-error.ts'
+import { HttpResponse } from '../../../agent/api/http-response.ts'
+import { toLockErrorResponse } from '../../locks/agent/lock-routes.ts'
+import { errorResponse } from '../../../agent/api/error-response.ts'
+import { collectFindings } from '../../../agent/api/ring-reports.ts'
+import type { AgentSources } from '../../../agent/feature.ts'
+import type { Term } from './document.ts'
 
 interface HistorySources extends Pick<AgentSources, 'view' | 'record'> {
   /**

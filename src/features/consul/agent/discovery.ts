@@ -1,11 +1,11 @@
 /** Dispatches requests to the service discovery routes of the Consul-compatible API. */
-import type { HttpResponse } from '../../../agent/api/http-response.js'
-import { AGENT_ROUTES } from './agent-routes.js'
-import { ConsulError, decodePathSuffix, type ConsulCall } from './call.js'
-import { CATALOGUE_ROUTES } from './catalogue-routes.js'
-import { readQuery } from './field-reader.js'
-import type { DiscoveryRoutes, DiscoverySources } from './route.js'
-import { UPDATE_ROUTES } from './update-routes.js'
+import type { HttpResponse } from '../../../agent/api/http-response.ts'
+import { AGENT_ROUTES } from './agent-routes.ts'
+import { ConsulError, decodePathSuffix, type ConsulCall } from './call.ts'
+import { CATALOGUE_ROUTES } from './catalogue-routes.ts'
+import { readQuery } from './field-reader.ts'
+import type { DiscoveryRoutes, DiscoverySources } from './route.ts'
+import { UPDATE_ROUTES } from './update-routes.ts'
 
 export const DISCOVERY_ROUTES: ReadonlyMap<string, DiscoveryRoutes> = new Map([
   ['GET', { ...CATALOGUE_ROUTES, ...AGENT_ROUTES }],

@@ -1,5 +1,5 @@
 /** Parses durations in Go's notation, which Consul's API uses. */
-import type { Millis } from '../../../base/machine.js'
+import type { Millis } from '../../../base/machine.ts'
 
 export const NANOS_PER_MS = 1_000_000
 

@@ -1,14 +1,14 @@
 /** Validates the body and query of a request against the tables in `fields.ts`. */
 import * as v from 'valibot'
-import { tryParseJson } from '../../../base/json.js'
-import { ConsulError, unsupportedError, type ConsulCall } from './call.js'
+import { tryParseJson } from '../../../base/json.ts'
+import { ConsulError, unsupportedError, type ConsulCall } from './call.ts'
 import {
   QUERY_PARAMETERS,
   type Field,
   type FieldTable,
   type QueryParameter,
   type SupportedField,
-} from './fields.js'
+} from './fields.ts'
 
 /** Returns the value of a supported field, or undefined if the request does not set it. */
 export type FieldValues = <T>(field: SupportedField<T>) => T | undefined

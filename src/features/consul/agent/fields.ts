@@ -4,11 +4,11 @@
  * are parsed with these tables, and docs/consul.md is generated from them.
  */
 import * as v from 'valibot'
-import type { Millis } from '../../../base/machine.js'
-import { dictionary } from '../../../client/common-schemas.js'
-import { requestSchemas } from '../../../client/request-schemas.js'
-import { MAX_SERVICE_TEXT_BYTES } from '../../../reports/service-metadata.js'
-import { NANOS_PER_MS, tryParseGoDuration } from './duration.js'
+import type { Millis } from '../../../base/machine.ts'
+import { dictionary } from '../../../client/common-schemas.ts'
+import { requestSchemas } from '../../../client/request-schemas.ts'
+import { MAX_SERVICE_TEXT_BYTES } from '../../../reports/service-metadata.ts'
+import { NANOS_PER_MS, tryParseGoDuration } from './duration.ts'
 
 export interface SupportedField<T> {
   readonly support: 'supported'

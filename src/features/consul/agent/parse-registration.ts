@@ -1,23 +1,23 @@
 /** Converts Consul's service and check definitions to the agent's own. */
-import { splitAddress } from '../../../base/address.js'
-import type { Millis } from '../../../base/machine.js'
-import type { ServiceOptions } from '../../../reports/service-metadata.js'
+import { splitAddress } from '../../../base/address.ts'
+import type { Millis } from '../../../base/machine.ts'
+import type { ServiceOptions } from '../../../reports/service-metadata.ts'
 import {
   DEFAULT_CHECK_POLICY,
   type HttpProbe,
   type NamedCheck,
   type ServiceRegistration,
-} from '../../services/agent/registration.js'
-import { ConsulError, unsupportedError } from './call.js'
-import { isEmpty, readFields, type FieldValues } from './field-reader.js'
+} from '../../services/agent/registration.ts'
+import { ConsulError, unsupportedError } from './call.ts'
+import { isEmpty, readFields, type FieldValues } from './field-reader.ts'
 import {
   CHECK_FIELDS,
   SERVICE_FIELDS,
   TAGGED_ADDRESS_FIELDS,
   WEIGHT_FIELDS,
   type Field,
-} from './fields.js'
-import { DEFAULT_SERVICE_OPTIONS, isReservedCheckId } from './responses.js'
+} from './fields.ts'
+import { DEFAULT_SERVICE_OPTIONS, isReservedCheckId } from './responses.ts'
 
 // These limits and defaults are Consul's.
 const MIN_INTERVAL_MS: Millis = 1000

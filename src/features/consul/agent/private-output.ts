@@ -1,7 +1,7 @@
 /** Withholds the output of checks from other users of the host, if there are no API tokens. */
-import { WITHHELD } from '../../../reports/check-output.js'
-import { formatJson, type ConsulCall } from './call.js'
-import { HAS_CHECK_OUTPUT } from './responses.js'
+import { WITHHELD } from '../../../reports/check-output.ts'
+import { formatJson, type ConsulCall } from './call.ts'
+import { HAS_CHECK_OUTPUT } from './responses.ts'
 
 /** Like `formatJson`, for a body that may contain checks. It may change them. */
 export async function formatWithChecks(call: ConsulCall, body: unknown): Promise<string> {

@@ -6,33 +6,33 @@
  * Invalid requests are therefore rejected with 400.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Role } from '../../../client/route-declaration.js'
+import type { Role } from '../../../client/route-declaration.ts'
 import {
   auditRequest,
   hasMisplacedToken,
   MISPLACED_TOKEN_MESSAGE,
-} from '../../../agent/api/audit.js'
-import { HttpResponse, REQUEST_ID_HEADER } from '../../../agent/api/http-response.js'
-import { createRequestIdGenerator } from '../../../agent/api/request-id.js'
-import { textResponse } from './call.js'
-import type { AccessRules } from '../../../agent/api/api-security.js'
-import { readBody } from '../../../agent/api/body.js'
+} from '../../../agent/api/audit.ts'
+import { HttpResponse, REQUEST_ID_HEADER } from '../../../agent/api/http-response.ts'
+import { createRequestIdGenerator } from '../../../agent/api/request-id.ts'
+import { textResponse } from './call.ts'
+import type { AccessRules } from '../../../agent/api/api-security.ts'
+import { readBody } from '../../../agent/api/body.ts'
 import {
   checkHostAndOrigin,
   getRequestHead,
   type PermittedHosts,
-} from '../../../agent/api/origin-check.js'
-import { isOwner, mayReadPrivateTexts, otherUserResponse } from '../../../agent/api/user-check.js'
-import { API_IDLE_TIMEOUT_MS } from '../../../agent/api/connection-gate.js'
-import type { Finding } from '../../../reports/finding.js'
-import type { AgentLocks } from '../../locks/agent/locks.js'
-import type { ServiceSources } from '../../services/agent/services.js'
-import { handleConsulCall } from './kv-session-handlers.js'
-import { MAX_BLOCKING_WAIT_MS } from './catalogue-routes.js'
-import { isServiceUpdate } from './discovery.js'
-import type { ConsulStore } from './consul-store.js'
-import { findUnwritableDatabases } from './unwritable.js'
-import type { Host } from '../../../agent/feature.js'
+} from '../../../agent/api/origin-check.ts'
+import { isOwner, mayReadPrivateTexts, otherUserResponse } from '../../../agent/api/user-check.ts'
+import { API_IDLE_TIMEOUT_MS } from '../../../agent/api/connection-gate.ts'
+import type { Finding } from '../../../reports/finding.ts'
+import type { AgentLocks } from '../../locks/agent/locks.ts'
+import type { ServiceSources } from '../../services/agent/services.ts'
+import { handleConsulCall } from './kv-session-handlers.ts'
+import { MAX_BLOCKING_WAIT_MS } from './catalogue-routes.ts'
+import { isServiceUpdate } from './discovery.ts'
+import type { ConsulStore } from './consul-store.ts'
+import { findUnwritableDatabases } from './unwritable.ts'
+import type { Host } from '../../../agent/feature.ts'
 
 /** What the listener needs of its agent. */
 export interface ConsulSources {

@@ -1,12 +1,12 @@
 /** Renders nodes, services and checks as the JSON objects of Consul's API. */
-import { splitAddress } from '../../../base/address.js'
-import { hasCheckOutput, isCheckOutput } from '../../../reports/check-output.js'
+import { splitAddress } from '../../../base/address.ts'
+import { hasCheckOutput, isCheckOutput } from '../../../reports/check-output.ts'
 import type {
   CheckStatus,
   DetailedServiceInstance,
   ServiceOptions,
-} from '../../../reports/service-metadata.js'
-import type { CatalogueNode } from '../../services/agent/catalogue-members.js'
+} from '../../../reports/service-metadata.ts'
+import type { CatalogueNode } from '../../services/agent/catalogue-members.ts'
 
 export const DEFAULT_SERVICE_OPTIONS: ServiceOptions = {
   weights: { passing: 1, warning: 1 },

@@ -1,9 +1,9 @@
 /** The types that the service discovery routes of the Consul-compatible API share. */
-import type { HttpResponse } from '../../../agent/api/http-response.js'
-import type { ServiceSources } from '../../services/agent/services.js'
-import type { ConsulCall } from './call.js'
-import type { FieldValues } from './field-reader.js'
-import type { QueryParameter } from './fields.js'
+import type { HttpResponse } from '../../../agent/api/http-response.ts'
+import type { ServiceSources } from '../../services/agent/services.ts'
+import type { ConsulCall } from './call.ts'
+import type { FieldValues } from './field-reader.ts'
+import type { QueryParameter } from './fields.ts'
 
 export interface DiscoverySources extends ServiceSources {
   warn(message: string): void

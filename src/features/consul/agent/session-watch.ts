@@ -6,11 +6,11 @@
  * with an update that is conditional on that count. An agent that was paused or has a faulty clock
  * can therefore expire a session late, but cannot override a newer renewal.
  */
-import type { Millis } from '../../../base/machine.js'
-import type { ServiceClock } from '../../../base/timers.js'
-import { MAX_CLOCK_DRIFT } from '../../../locks/timing.js'
-import type { ConsulDocument } from './document.js'
-import type { Scope } from '../../../agent/system/scope.js'
+import type { Millis } from '../../../base/machine.ts'
+import type { ServiceClock } from '../../../base/timers.ts'
+import { MAX_CLOCK_DRIFT } from '../../../locks/timing.ts'
+import type { ConsulDocument } from './document.ts'
+import type { Scope } from '../../../agent/system/scope.ts'
 
 /** All agents try to expire the same session, so a random delay reduces conflicts. */
 const EXPIRY_JITTER_MS: Millis = 100

@@ -3,8 +3,8 @@
  * primary into a key that its session holds, so a change of that key begins or ends a term. Terms
  * are part of the document, because the log of a single host would miss some.
  */
-import type { HostId } from '../../../gossip/identity.js'
-import type { ConsulDocument, Term } from './document.js'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { ConsulDocument, Term } from './document.ts'
 
 /**
  * The current term and the last few failovers. Each term takes about 150 bytes of the size-limited

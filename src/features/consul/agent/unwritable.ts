@@ -1,11 +1,11 @@
 /** Finds databases that accept no writes, from this agent's last view of Patroni's store. */
 import * as v from 'valibot'
-import { tryParseJson } from '../../../base/json.js'
-import { command, msg } from '../../../base/message.js'
-import { createFinding, type Finding } from '../../../reports/finding.js'
-import { selectKeys } from './document.js'
-import { formatPatronictlCommand } from './patronictl.js'
-import type { ConsulStore } from './consul-store.js'
+import { tryParseJson } from '../../../base/json.ts'
+import { command, msg } from '../../../base/message.ts'
+import { createFinding, type Finding } from '../../../reports/finding.ts'
+import { selectKeys } from './document.ts'
+import { formatPatronictlCommand } from './patronictl.ts'
+import type { ConsulStore } from './consul-store.ts'
 
 /**
  * The relevant part of Patroni's dynamic configuration, with its defaults. Times are in seconds.

@@ -1,16 +1,16 @@
 /** Consul's `agent` routes that register services and checks, and change their state. */
-import { HttpResponse } from '../../../agent/api/http-response.js'
-import { OperatorError } from '../../../agent/failure.js'
-import type { CheckStatus } from '../../../reports/service-metadata.js'
-import type { CheckResult } from '../../services/agent/check-state.js'
-import type { NamedCheck, ServiceRegistration } from '../../services/agent/registration.js'
-import { unknownServiceError } from './agent-routes.js'
-import { ConsulError } from './call.js'
-import { parseJsonBody, readFields } from './field-reader.js'
-import { CHECK_UPDATE_FIELDS, QUERY_PARAMETERS, type QueryParameter } from './fields.js'
-import { parseService, parseStandaloneCheck } from './parse-registration.js'
-import { NODE_MAINTENANCE_CHECK, SERVICE_MAINTENANCE_PREFIX } from './responses.js'
-import type { DiscoveryRequest, DiscoveryRoute, DiscoveryRoutes } from './route.js'
+import { HttpResponse } from '../../../agent/api/http-response.ts'
+import { OperatorError } from '../../../agent/failure.ts'
+import type { CheckStatus } from '../../../reports/service-metadata.ts'
+import type { CheckResult } from '../../services/agent/check-state.ts'
+import type { NamedCheck, ServiceRegistration } from '../../services/agent/registration.ts'
+import { unknownServiceError } from './agent-routes.ts'
+import { ConsulError } from './call.ts'
+import { parseJsonBody, readFields } from './field-reader.ts'
+import { CHECK_UPDATE_FIELDS, QUERY_PARAMETERS, type QueryParameter } from './fields.ts'
+import { parseService, parseStandaloneCheck } from './parse-registration.ts'
+import { NODE_MAINTENANCE_CHECK, SERVICE_MAINTENANCE_PREFIX } from './responses.ts'
+import type { DiscoveryRequest, DiscoveryRoute, DiscoveryRoutes } from './route.ts'
 
 const HOST_NAME_LABEL_PATTERN = /^[a-z0-9-]{1,63}$/i
 /** More than is gossiped of a check's output or a maintenance reason. */

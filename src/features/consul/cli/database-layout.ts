@@ -2,9 +2,9 @@
 import {
   formatDatabaseName,
   type DatabaseHistoryResponse,
-} from '../../../client/database-schemas.js'
-import { NO_COLOURS, type Colours } from '../../../cli/command-context.js'
-import { formatAge, formatDateTime, formatElapsed } from '../../../cli/layout/time.js'
+} from '../../../client/database-schemas.ts'
+import { NO_COLOURS, type Colours } from '../../../cli/command-context.ts'
+import { formatAge, formatDateTime, formatElapsed } from '../../../cli/layout/time.ts'
 
 export function formatDatabaseHistory(
   history: DatabaseHistoryResponse,

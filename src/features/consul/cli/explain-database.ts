@@ -1,8 +1,8 @@
 /** Implements `murmur explain database`, which shows the primaries that Patroni has elected. */
-import { createColours, type CommandContext } from '../../../cli/command-context.js'
-import { fetchAndPrint } from '../../../cli/queries/print-response.js'
-import type { QueryOptions } from '../../../cli/query-options.js'
-import { formatDatabaseHistory } from './database-layout.js'
+import { createColours, type CommandContext } from '../../../cli/command-context.ts'
+import { fetchAndPrint } from '../../../cli/queries/print-response.ts'
+import type { QueryOptions } from '../../../cli/query-options.ts'
+import { formatDatabaseHistory } from './database-layout.ts'
 
 /** Prints the current primary of each database. */
 export async function explainDatabases(

@@ -1,7 +1,7 @@
 /** Declares `murmur explain database`. */
-import type { FeatureCommands } from '../../../cli/feature-commands.js'
+import type { FeatureCommands } from '../../../cli/feature-commands.ts'
 
-const load = () => import('./explain-database.js')
+const load = () => import('./explain-database.ts')
 
 export const commands: FeatureCommands = {
   explainSubject: {

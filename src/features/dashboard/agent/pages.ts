@@ -3,9 +3,9 @@
  * request and not cached.
  */
 import { readFile } from 'node:fs/promises'
-import { errorResponse } from '../../../agent/api/error-response.js'
-import { HttpResponse } from '../../../agent/api/http-response.js'
-import { getModuleUrl } from '../../../agent/system/module-url.js'
+import { errorResponse } from '../../../agent/api/error-response.ts'
+import { HttpResponse } from '../../../agent/api/http-response.ts'
+import { getModuleUrl } from '../../../agent/system/module-url.ts'
 
 /**
  * The location of the pages relative to an application's bundle, the CLI bundle, the compiled

@@ -1,8 +1,8 @@
 /** Formats values for the dashboard. Unknown sizes and shares are shown as ''. */
-import { formatPercent } from '../../../base/format-percent.js'
-import { formatBytes } from '../../../base/quantity.js'
-import { formatClockTime, formatDateTime, formatElapsed } from '../../../cli/layout/time.js'
-import type { NodeResponse } from '../../../client/response-schemas.js'
+import { formatPercent } from '../../../base/format-percent.ts'
+import { formatBytes } from '../../../base/quantity.ts'
+import { formatClockTime, formatDateTime, formatElapsed } from '../../../cli/layout/time.ts'
+import type { NodeResponse } from '../../../client/response-schemas.ts'
 
 export function describeBuild({ build }: Pick<NodeResponse, 'build'>): string {
   if (!build) return 'version not yet reported'

@@ -1,6 +1,6 @@
 import { render } from 'preact'
-import { App } from './app.js'
-import { installSanitizer } from './sanitize.js'
+import { App } from './app.tsx'
+import { installSanitizer } from './sanitize.ts'
 
 installSanitizer()
 render(<App />, document.body)

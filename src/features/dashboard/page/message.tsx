@@ -1,7 +1,7 @@
 /** Renders a message from an agent. Each command of its structured advice gets a copy button. */
 import { useRef, useState } from 'preact/hooks'
-import type { MessageText } from '../../../base/message.js'
-import { splitAtCommands, type StructuredAdvice } from './advice.js'
+import type { MessageText } from '../../../base/message.ts'
+import { splitAtCommands, type StructuredAdvice } from './advice.ts'
 
 interface AgentMessageProps {
   readonly text: MessageText

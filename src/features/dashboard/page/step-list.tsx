@@ -1,7 +1,7 @@
 /** The steps of a finding as a numbered list. */
-import { renderMessage } from '../../../base/message.js'
-import { getStepMessages, type ReceivedAdvice } from '../../../client/received-advice.js'
-import { AgentMessage } from './message.js'
+import { renderMessage } from '../../../base/message.ts'
+import { getStepMessages, type ReceivedAdvice } from '../../../client/received-advice.ts'
+import { AgentMessage } from './message.tsx'
 
 export function formatStepTexts(advice: ReceivedAdvice): string[] {
   return getStepMessages(advice).map((step) => renderMessage(step))

@@ -2,11 +2,11 @@
  * Caches the addresses of the host names under which services are registered. An expired entry is
  * still served while it is refreshed, so that a slow or failing resolver removes no instance.
  */
-import { BoundedMap } from '../../../base/bounded-map.js'
-import type { Resolver } from '../../../agent/net/seeds.js'
-import { monotonic } from '../../../agent/system/clock.js'
-import { within } from '../../../agent/system/deferred.js'
-import type { Millis } from '../../../base/machine.js'
+import { BoundedMap } from '../../../base/bounded-map.ts'
+import type { Resolver } from '../../../agent/net/seeds.ts'
+import { monotonic } from '../../../agent/system/clock.ts'
+import { within } from '../../../agent/system/deferred.ts'
+import type { Millis } from '../../../base/machine.ts'
 
 const REFRESH_INTERVAL_MS: Millis = 5000
 /** How long a query waits for the first lookup of a name. Clients usually retry after a second. */

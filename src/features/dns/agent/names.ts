@@ -10,9 +10,9 @@
  * `[.service][.DATACENTER].consul`, and means the local datacenter unless it names another.
  */
 import { isIP, isIPv4 } from 'node:net'
-import { BoundedMap } from '../../../base/bounded-map.js'
-import { getOrCompute, memoize } from '../../../base/cache.js'
-import type { DetailedServiceInstance } from '../../../reports/service-metadata.js'
+import { BoundedMap } from '../../../base/bounded-map.ts'
+import { getOrCompute, memoize } from '../../../base/cache.ts'
+import type { DetailedServiceInstance } from '../../../reports/service-metadata.ts'
 
 /** The data that the DNS server serves. All names that it is asked for are in lower case. */
 export interface DnsZoneData {

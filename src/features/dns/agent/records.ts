@@ -1,11 +1,11 @@
 /** Builds the DNS records that answer a question. Only instances that are up get records. */
 import { isIP } from 'node:net'
 import type { Answer, Question, RecordType } from 'dns-packet'
-import { at } from '../../../base/assert.js'
-import { getOrCompute, memoize } from '../../../base/cache.js'
-import { Random } from '../../../base/random.js'
-import type { DetailedServiceInstance } from '../../../reports/service-metadata.js'
-import { findApex, formatAddressName, type DnsZoneData, type NameMatch } from './names.js'
+import { at } from '../../../base/assert.ts'
+import { getOrCompute, memoize } from '../../../base/cache.ts'
+import { Random } from '../../../base/random.ts'
+import type { DetailedServiceInstance } from '../../../reports/service-metadata.ts'
+import { findApex, formatAddressName, type DnsZoneData, type NameMatch } from './names.ts'
 
 export interface RecordSource {
   readonly data: DnsZoneData

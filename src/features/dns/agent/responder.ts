@@ -7,16 +7,16 @@ import {
   type DecodedPacket,
   type OptAnswer,
 } from 'dns-packet'
-import type { Random } from '../../../base/random.js'
-import { encodeResponse, takeAnswersThatFit, type DnsResponse } from './message.js'
-import { findApex, matchName, type NameMatch } from './names.js'
+import type { Random } from '../../../base/random.ts'
+import { encodeResponse, takeAnswersThatFit, type DnsResponse } from './message.ts'
+import { findApex, matchName, type NameMatch } from './names.ts'
 import {
   buildApexRecords,
   buildRecords,
   createSoaRecord,
   type RecordSet,
   type RecordSource,
-} from './records.js'
+} from './records.ts'
 
 export type DnsTransport = 'udp' | 'tcp'
 

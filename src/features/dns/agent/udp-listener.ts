@@ -6,11 +6,11 @@
  */
 import type { RemoteInfo, Socket } from 'node:dgram'
 import { networkInterfaces } from 'node:os'
-import { isBoundTo } from '../../../agent/net/listening-address.js'
-import { bindUdp } from '../../../agent/net/sockets.js'
-import { monotonic } from '../../../agent/system/clock.js'
-import type { Millis } from '../../../base/machine.js'
-import type { Scope } from '../../../agent/system/scope.js'
+import { isBoundTo } from '../../../agent/net/listening-address.ts'
+import { bindUdp } from '../../../agent/net/sockets.ts'
+import { monotonic } from '../../../agent/system/clock.ts'
+import type { Millis } from '../../../base/machine.ts'
+import type { Scope } from '../../../agent/system/scope.ts'
 
 /** @returns the response, or undefined to send none */
 export type DatagramHandler = (query: Buffer) => Promise<Buffer | undefined>

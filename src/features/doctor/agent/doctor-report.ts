@@ -3,20 +3,20 @@
  * is critical (`grave`) or may turn out to be, `mayFail` is the number of further node failures
  * that the ring tolerates, and `needed` lists the nodes that must not stop.
  */
-import { isLiveMember } from '../../../gossip/member-status.js'
-import { collectFindings, getRecentActivity } from '../../../agent/api/ring-reports.js'
-import type { AgentSources } from '../../../agent/feature.js'
-import { createAdvice, toApiStep } from '../../../base/advice.js'
-import { summarizeImpact } from '../../common/core/diagnosis/impact.js'
-import { describeQuorums } from '../../../reports/cluster-description.js'
-import type { Finding } from '../../../reports/finding.js'
-import { isStartAgentStep } from '../../../reports/start-flags.js'
-import { assessOutage } from '../../../reports/outage.js'
-import { countAllRanges } from '../core/range-counts.js'
-import { analyzeFailures, toClusterLayout } from '../../common/core/diagnosis/single-failures.js'
-import { computeFailureTolerance } from '../../../reports/stop-safety.js'
-import { listUnassessedNodes } from '../../../reports/unknown-members.js'
-import { getNodeName } from '../../../cluster/record/record.js'
+import { isLiveMember } from '../../../gossip/member-status.ts'
+import { collectFindings, getRecentActivity } from '../../../agent/api/ring-reports.ts'
+import type { AgentSources } from '../../../agent/feature.ts'
+import { createAdvice, toApiStep } from '../../../base/advice.ts'
+import { summarizeImpact } from '../../common/core/diagnosis/impact.ts'
+import { describeQuorums } from '../../../reports/cluster-description.ts'
+import type { Finding } from '../../../reports/finding.ts'
+import { isStartAgentStep } from '../../../reports/start-flags.ts'
+import { assessOutage } from '../../../reports/outage.ts'
+import { countAllRanges } from '../core/range-counts.ts'
+import { analyzeFailures, toClusterLayout } from '../../common/core/diagnosis/single-failures.ts'
+import { computeFailureTolerance } from '../../../reports/stop-safety.ts'
+import { listUnassessedNodes } from '../../../reports/unknown-members.ts'
+import { getNodeName } from '../../../cluster/record/record.ts'
 
 /** Reports the current findings, and how many further node failures the ring can tolerate. */
 export function createDoctorReport(sources: AgentSources) {

@@ -1,8 +1,8 @@
 /** Declares `murmur doctor`. */
 import type { Command } from 'commander'
-import type { CommandContext } from '../../../cli/command-context.js'
-import type { FeatureCommands } from '../../../cli/feature-commands.js'
-import { defineQueryCommand, type QueryOptions } from '../../../cli/query-options.js'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import type { FeatureCommands } from '../../../cli/feature-commands.ts'
+import { defineQueryCommand, type QueryOptions } from '../../../cli/query-options.ts'
 
 export const commands: FeatureCommands = { groups: { 'Inspect and operate': [addDoctorCommand] } }
 
@@ -11,7 +11,7 @@ function addDoctorCommand(program: Command, context: CommandContext): void {
     .option('--exit-code', 'exit with 1 if a finding is critical, or a quorum is still unknown')
     .addHelpText('after', DOCTOR_NOTES)
     .action(async (options: QueryOptions & { exitCode?: true }) => {
-      const { runDoctor } = await import('./run-doctor.js')
+      const { runDoctor } = await import('./run-doctor.ts')
       await runDoctor(options, context)
     })
 }

@@ -1,9 +1,9 @@
 /** Implements `murmur doctor`. */
-import type { CommandContext } from '../../../cli/command-context.js'
-import { CommandFailure } from '../../../cli/failure.js'
-import { fetchAndPrint } from '../../../cli/queries/print-response.js'
-import type { QueryOptions } from '../../../cli/query-options.js'
-import { formatDoctorReport } from '../../common/cli/findings-layout.js'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import { CommandFailure } from '../../../cli/failure.ts'
+import { fetchAndPrint } from '../../../cli/queries/print-response.ts'
+import type { QueryOptions } from '../../../cli/query-options.ts'
+import { formatDoctorReport } from '../../common/cli/findings-layout.ts'
 
 /**
  * Prints the doctor's findings.

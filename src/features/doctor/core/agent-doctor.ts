@@ -1,13 +1,13 @@
 /** The doctor of one agent: a diagnosis of the moment, and the trackers that know what has lasted. */
-import type { Millis, MonotonicMillis, WallMillis } from '../../../base/machine.js'
-import type { GossipView } from '../../../gossip/view.js'
-import type { Finding } from '../../../reports/finding.js'
-import type { RingView } from '../../../reports/ring-view.js'
-import { checkUnstableMembers, type MemberObservations } from '../../../reports/suspected.js'
-import { diagnose } from './doctor.js'
-import type { LocalKeyring } from './encryption-findings.js'
-import { OverloadTracker } from './overload-tracker.js'
-import { ProgressTracker } from './progress-tracker.js'
+import type { Millis, MonotonicMillis, WallMillis } from '../../../base/machine.ts'
+import type { GossipView } from '../../../gossip/view.ts'
+import type { Finding } from '../../../reports/finding.ts'
+import type { RingView } from '../../../reports/ring-view.ts'
+import { checkUnstableMembers, type MemberObservations } from '../../../reports/suspected.ts'
+import { diagnose } from './doctor.ts'
+import type { LocalKeyring } from './encryption-findings.ts'
+import { OverloadTracker } from './overload-tracker.ts'
+import { ProgressTracker } from './progress-tracker.ts'
 
 export const PROGRESS_SAMPLE_INTERVAL_MS: Millis = 10_000
 

@@ -2,22 +2,22 @@
  * Findings about the progress of enabling encryption or rotating a key: the next step, and the
  * nodes that are not ready for it. A cluster without any keyring has no findings.
  */
-import { SAFE_STOP_COMMAND, waitStep, type AdvisedStep } from '../../../base/advice.js'
-import { formatList } from '../../../base/format-list.js'
-import { msg, setting, type MessageText } from '../../../base/message.js'
-import { isFailedGossipOnly } from '../../../gossip/gossip-only.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { isApplicationHost } from '../../../gossip/role.js'
-import type { GossipView, MemberView } from '../../../gossip/view.js'
-import type { RecordMember } from '../../../cluster/record/record.js'
+import { SAFE_STOP_COMMAND, waitStep, type AdvisedStep } from '../../../base/advice.ts'
+import { formatList } from '../../../base/format-list.ts'
+import { msg, setting, type MessageText } from '../../../base/message.ts'
+import { isFailedGossipOnly } from '../../../gossip/gossip-only.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { isApplicationHost } from '../../../gossip/role.ts'
+import type { GossipView, MemberView } from '../../../gossip/view.ts'
+import type { RecordMember } from '../../../cluster/record/record.ts'
 import {
   findEncryptionState,
   MAX_KEY_ID,
   type EncryptionState,
-} from '../../../reports/encryption-metadata.js'
-import { createFinding, type Finding } from '../../../reports/finding.js'
-import { withVerb } from '../../../reports/findings/definition.js'
-import type { AwaitedNodes, RotationStage } from '../../../reports/findings/security-findings.js'
+} from '../../../reports/encryption-metadata.ts'
+import { createFinding, type Finding } from '../../../reports/finding.ts'
+import { withVerb } from '../../../reports/findings/definition.ts'
+import type { AwaitedNodes, RotationStage } from '../../../reports/findings/security-findings.ts'
 
 /** What the diagnosing agent knows about its own keyring. Gossip does not carry it. */
 export interface LocalKeyring {

@@ -1,15 +1,15 @@
 /** Findings about external stores that are disconnected, rejected, at an old epoch, or stale. */
-import { findRingMember, type RingRecord } from '../../../cluster/record/record.js'
-import { createFinding, type Finding } from '../../../reports/finding.js'
-import { adviseOnChangedStore } from '../../common/core/diagnosis/member-advice.js'
-import { hasReported } from '../../../reports/findings-metadata.js'
-import type { Outage } from '../../../reports/outage.js'
-import { createRepairStatus } from '../../../reports/repair-status.js'
-import type { RingView } from '../../../reports/ring-view.js'
-import { findDownStores, findMemberStore } from '../../../reports/store-metadata.js'
-import { isLiveMember } from '../../../gossip/member-status.js'
-import type { GossipView, MemberView } from '../../../gossip/view.js'
-import { adviseStoreStart } from '../../../reports/findings/store-findings.js'
+import { findRingMember, type RingRecord } from '../../../cluster/record/record.ts'
+import { createFinding, type Finding } from '../../../reports/finding.ts'
+import { adviseOnChangedStore } from '../../common/core/diagnosis/member-advice.ts'
+import { hasReported } from '../../../reports/findings-metadata.ts'
+import type { Outage } from '../../../reports/outage.ts'
+import { createRepairStatus } from '../../../reports/repair-status.ts'
+import type { RingView } from '../../../reports/ring-view.ts'
+import { findDownStores, findMemberStore } from '../../../reports/store-metadata.ts'
+import { isLiveMember } from '../../../gossip/member-status.ts'
+import type { GossipView, MemberView } from '../../../gossip/view.ts'
+import { adviseStoreStart } from '../../../reports/findings/store-findings.ts'
 
 export function checkExternalStores(
   record: RingRecord,

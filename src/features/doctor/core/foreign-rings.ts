@@ -1,23 +1,23 @@
 /** Findings about nodes that belong to another ring with the same cluster name. */
-import type { Address } from '../../../base/machine.js'
-import { manualStep, type AdvisedStep } from '../../../base/advice.js'
-import { command, msg, setting } from '../../../base/message.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { GossipView } from '../../../gossip/view.js'
-import { getLastKnownAddress, lookUpInView } from '../../../cluster/record/member-address.js'
+import type { Address } from '../../../base/machine.ts'
+import { manualStep, type AdvisedStep } from '../../../base/advice.ts'
+import { command, msg, setting } from '../../../base/message.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { GossipView } from '../../../gossip/view.ts'
+import { getLastKnownAddress, lookUpInView } from '../../../cluster/record/member-address.ts'
 import {
   findBannedNode,
   findRingMember,
   findSoleInitialMember,
   type RecordMember,
   type RingRecord,
-} from '../../../cluster/record/record.js'
-import { listRejoinAsNewNodeSteps } from '../../../cluster/recovery-advice.js'
-import { adviseRemoteDoctor } from '../../../reports/outage.js'
-import { createFinding, type Finding } from '../../../reports/finding.js'
-import { getMismatchedAddresses } from '../../../reports/findings-metadata.js'
-import { findActivePeersInOtherRings } from '../../../reports/no-ring.js'
-import type { RingView } from '../../../reports/ring-view.js'
+} from '../../../cluster/record/record.ts'
+import { listRejoinAsNewNodeSteps } from '../../../cluster/recovery-advice.ts'
+import { adviseRemoteDoctor } from '../../../reports/outage.ts'
+import { createFinding, type Finding } from '../../../reports/finding.ts'
+import { getMismatchedAddresses } from '../../../reports/findings-metadata.ts'
+import { findActivePeersInOtherRings } from '../../../reports/no-ring.ts'
+import type { RingView } from '../../../reports/ring-view.ts'
 
 export function checkForeignRings(
   { members, self }: GossipView,

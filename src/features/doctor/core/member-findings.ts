@@ -1,15 +1,15 @@
 /** Findings about ring members that are down, lag behind, or are configured inconsistently. */
-import { manualStep, type AdvisedStep } from '../../../base/advice.js'
-import { findCaseVariants } from '../../../base/datacenter-names.js'
-import { formatList } from '../../../base/format-list.js'
-import { compareNatural } from '../../../base/natural-order.js'
-import { findInternalAddressUsedBy } from '../../../gossip/internal-address.js'
-import type { MemberView } from '../../../gossip/view.js'
-import { getStoreKinds } from '../../../cluster/changes/wire/streaming-metadata.js'
-import { hasJoinedAt } from '../../../cluster/record/member-address.js'
-import { findHighestFactor } from '../../../cluster/plan/balanced-ownership.js'
-import { listReplicaCounts, replicationAfter } from '../../../cluster/plan/layout.js'
-import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
+import { manualStep, type AdvisedStep } from '../../../base/advice.ts'
+import { findCaseVariants } from '../../../base/datacenter-names.ts'
+import { formatList } from '../../../base/format-list.ts'
+import { compareNatural } from '../../../base/natural-order.ts'
+import { findInternalAddressUsedBy } from '../../../gossip/internal-address.ts'
+import type { MemberView } from '../../../gossip/view.ts'
+import { getStoreKinds } from '../../../cluster/changes/wire/streaming-metadata.ts'
+import { hasJoinedAt } from '../../../cluster/record/member-address.ts'
+import { findHighestFactor } from '../../../cluster/plan/balanced-ownership.ts'
+import { listReplicaCounts, replicationAfter } from '../../../cluster/plan/layout.ts'
+import type { EncodedRecord } from '../../../cluster/record/record-codec.ts'
 import {
   findRingMember,
   getNodeName,
@@ -17,14 +17,14 @@ import {
   matchesTokenSetting,
   type RecordMember,
   weightToTokenCount,
-} from '../../../cluster/record/record.js'
-import { createFinding, type Finding, type HostFinding } from '../../../reports/finding.js'
-import type { SettingMismatch } from '../../../reports/findings/node-findings.js'
-import { adviseOnDownDatacenters, findDownDatacenters } from '../../../reports/lost-datacenters.js'
-import { getCommandLineName } from '../../../cluster/recovery-advice.js'
-import { adviseRestart } from '../../common/core/diagnosis/member-advice.js'
-import { FLAG_BY_STORE_KIND } from '../../../reports/start-flags.js'
-import type { RingAssessment } from './ring-assessment.js'
+} from '../../../cluster/record/record.ts'
+import { createFinding, type Finding, type HostFinding } from '../../../reports/finding.ts'
+import type { SettingMismatch } from '../../../reports/findings/node-findings.ts'
+import { adviseOnDownDatacenters, findDownDatacenters } from '../../../reports/lost-datacenters.ts'
+import { getCommandLineName } from '../../../cluster/recovery-advice.ts'
+import { adviseRestart } from '../../common/core/diagnosis/member-advice.ts'
+import { FLAG_BY_STORE_KIND } from '../../../reports/start-flags.ts'
+import type { RingAssessment } from './ring-assessment.ts'
 
 export function checkDownNodes({ view, record, outage }: RingAssessment): Finding[] {
   const { down, steps, quorumLoss } = outage

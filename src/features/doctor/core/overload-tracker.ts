@@ -2,8 +2,8 @@
  * Tells a lasting overload from a busy moment. Its finding stays on this agent, because gossip about
  * an overload would add to it.
  */
-import type { Millis } from '../../../base/machine.js'
-import { createFinding, type Finding } from '../../../reports/finding.js'
+import type { Millis } from '../../../base/machine.ts'
+import { createFinding, type Finding } from '../../../reports/finding.ts'
 
 export const OVERLOAD_SAMPLE_INTERVAL_MS: Millis = 10_000
 const SAMPLES_PER_MINUTE = 60_000 / OVERLOAD_SAMPLE_INTERVAL_MS

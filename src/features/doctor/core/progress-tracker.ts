@@ -2,17 +2,17 @@
  * Measures for how long each range movement, and each node that lags behind the ring, has made no
  * progress. Every healthy change passes through these states, so only their duration tells a fault.
  */
-import type { Millis, MonotonicMillis } from '../../../base/machine.js'
+import type { Millis, MonotonicMillis } from '../../../base/machine.ts'
 import {
   getStoreKinds,
   listStreamProgress,
-} from '../../../cluster/changes/wire/streaming-metadata.js'
-import { toMoveId } from '../../../cluster/record/batch.js'
-import { findBannedNode } from '../../../cluster/record/record.js'
-import type { RingView } from '../../../reports/ring-view.js'
-import { computeInformingPeriod } from '../../../gossip/dissemination/informing-budget.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { GossipView } from '../../../gossip/view.js'
+} from '../../../cluster/changes/wire/streaming-metadata.ts'
+import { toMoveId } from '../../../cluster/record/batch.ts'
+import { findBannedNode } from '../../../cluster/record/record.ts'
+import type { RingView } from '../../../reports/ring-view.ts'
+import { computeInformingPeriod } from '../../../gossip/dissemination/informing-budget.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { GossipView } from '../../../gossip/view.ts'
 
 const MOVE_STALL_MS: Millis = 60_000
 /** An external store reports only the end of a stream, so its silence says little. */

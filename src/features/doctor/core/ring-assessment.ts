@@ -1,10 +1,10 @@
 /** The input that the doctor's checks of a ring share. */
-import type { WallMillis } from '../../../base/machine.js'
-import type { GossipView } from '../../../gossip/view.js'
-import type { RingRecord } from '../../../cluster/record/record.js'
-import type { Outage } from '../../../reports/outage.js'
-import type { RingView } from '../../../reports/ring-view.js'
-import type { RingProgress } from './progress-tracker.js'
+import type { WallMillis } from '../../../base/machine.ts'
+import type { GossipView } from '../../../gossip/view.ts'
+import type { RingRecord } from '../../../cluster/record/record.ts'
+import type { Outage } from '../../../reports/outage.ts'
+import type { RingView } from '../../../reports/ring-view.ts'
+import type { RingProgress } from './progress-tracker.ts'
 
 /** What the checks of a ring look at. */
 export interface RingAssessment {

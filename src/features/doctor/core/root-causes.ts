@@ -1,5 +1,5 @@
 /** Reduces the findings to one for each root cause. */
-import type { Finding, HostFinding } from '../../../reports/finding.js'
+import type { Finding, HostFinding } from '../../../reports/finding.ts'
 
 /**
  * For each finding, the findings about the same node that follow from it. For example, a failing

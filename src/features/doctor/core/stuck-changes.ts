@@ -1,23 +1,23 @@
 /** Findings about ring changes and streams that make no progress. */
-import type { AdvisedStep } from '../../../base/advice.js'
-import { previewChange } from '../../../cluster/changes/preview/preview.js'
+import type { AdvisedStep } from '../../../base/advice.ts'
+import { previewChange } from '../../../cluster/changes/preview/preview.ts'
 import {
   formatChangeLabel,
   getJoiningNode,
   type ChangeRequest,
-} from '../../../cluster/change-request.js'
-import { listStreamProgress } from '../../../cluster/changes/wire/streaming-metadata.js'
-import { formatMoveLabel } from '../../../cluster/plan/stages.js'
-import { splitMove, selectPartsOf, toMoveId } from '../../../cluster/record/batch.js'
-import type { EncodedRecord } from '../../../cluster/record/record-codec.js'
-import type { Move, RingRecord } from '../../../cluster/record/record.js'
-import { createFinding, type Finding } from '../../../reports/finding.js'
-import { hasReported } from '../../../reports/findings-metadata.js'
-import { getCommandLineName, listStaleJoinerSteps } from '../../../cluster/recovery-advice.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { BlockedChange } from '../../../cluster/plan/planner-result.js'
-import { listBlockedChanges, type ExplainedChange } from '../../../reports/blocked-changes.js'
-import type { RingAssessment } from './ring-assessment.js'
+} from '../../../cluster/change-request.ts'
+import { listStreamProgress } from '../../../cluster/changes/wire/streaming-metadata.ts'
+import { formatMoveLabel } from '../../../cluster/plan/stages.ts'
+import { splitMove, selectPartsOf, toMoveId } from '../../../cluster/record/batch.ts'
+import type { EncodedRecord } from '../../../cluster/record/record-codec.ts'
+import type { Move, RingRecord } from '../../../cluster/record/record.ts'
+import { createFinding, type Finding } from '../../../reports/finding.ts'
+import { hasReported } from '../../../reports/findings-metadata.ts'
+import { getCommandLineName, listStaleJoinerSteps } from '../../../cluster/recovery-advice.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { BlockedChange } from '../../../cluster/plan/planner-result.ts'
+import { listBlockedChanges, type ExplainedChange } from '../../../reports/blocked-changes.ts'
+import type { RingAssessment } from './ring-assessment.ts'
 
 const CONTINUES_AUTOMATICALLY: AdvisedStep = {
   do: 'wait',

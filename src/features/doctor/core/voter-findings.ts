@@ -1,21 +1,21 @@
 /** Findings about the quorums of the ring voters and the lock voters. */
-import { manualStep, type AdvisedStep } from '../../../base/advice.js'
-import { findLostLockQuorum } from '../../../cluster/plan/lock-voters.js'
-import { getLastKnownAddress, lookUpInView } from '../../../cluster/record/member-address.js'
+import { manualStep, type AdvisedStep } from '../../../base/advice.ts'
+import { findLostLockQuorum } from '../../../cluster/plan/lock-voters.ts'
+import { getLastKnownAddress, lookUpInView } from '../../../cluster/record/member-address.ts'
 import {
   majority,
   findRingMember,
   getNodeName,
   getRingVoters,
-} from '../../../cluster/record/record.js'
-import { createFinding, type Finding, type HostFinding } from '../../../reports/finding.js'
-import { getDisplayName } from '../../../cluster/recovery-advice.js'
+} from '../../../cluster/record/record.ts'
+import { createFinding, type Finding, type HostFinding } from '../../../reports/finding.ts'
+import { getDisplayName } from '../../../cluster/recovery-advice.ts'
 import {
   adviseQuorumRecovery,
   adviseDiskReplacement,
-} from '../../common/core/diagnosis/member-advice.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { RingAssessment } from './ring-assessment.js'
+} from '../../common/core/diagnosis/member-advice.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { RingAssessment } from './ring-assessment.ts'
 
 /** Reports ring records that a node has sent but that too few of their voters confirm. */
 export function checkUnconfirmedRecords(assessment: RingAssessment): Finding[] {

@@ -1,14 +1,14 @@
 /** Streams the results of a batch read as JSON, with bounded memory. */
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
-import type { HttpResponse } from '../../../agent/api/http-response.js'
-import type { RowRequestKind } from '../../../agent/api/throughput.js'
-import { within } from '../../../agent/system/deferred.js'
-import type { KeyValue } from '../core/requests/key-value.js'
-import { BUSY } from './row-errors.js'
-import { formatHlcTime } from './row-json.js'
-import type { RowQuery } from './row-query.js'
-import { getRow } from './single-rows.js'
-import type { RowLimits } from './write-admission.js'
+import type { HttpResponse } from '../../../agent/api/http-response.ts'
+import type { RowRequestKind } from '../../../agent/api/throughput.ts'
+import { within } from '../../../agent/system/deferred.ts'
+import type { KeyValue } from '../core/requests/key-value.ts'
+import { BUSY } from './row-errors.ts'
+import { formatHlcTime } from './row-json.ts'
+import type { RowQuery } from './row-query.ts'
+import { getRow } from './single-rows.ts'
+import type { RowLimits } from './write-admission.ts'
 
 /** Maximum concurrent row reads per batch. */
 export const READ_AHEAD_ROWS = 16

@@ -3,7 +3,7 @@
  * a short key.
  */
 import { createHash } from 'node:crypto'
-import type { Hash } from '../core/digester.js'
+import type { Hash } from '../core/digester.ts'
 
 /** Small beside a batch of rows, because each digest allocates it. */
 const BUFFER_BYTES = 16 * 1024

@@ -2,21 +2,21 @@
  * What a data plane is assembled on: the agent, and a platform that supplies sockets and a disk.
  * `node-platform.ts` is the platform of a real agent. The simulator has its own.
  */
-import type { StaleDiskMarker } from '../../../agent/disk/rows-directory.js'
-import type { Log } from '../../../agent/events/log.js'
-import type { Host } from '../../../agent/feature.js'
-import type { LocalFindings } from '../../../agent/health/local-findings.js'
-import type { Rpc } from '../../../base/rpc.js'
-import type { Span, Storage, StorageError } from '../../../base/storage.js'
-import type { Traffic } from '../../common/agent/rpc/rpc-socket.js'
-import type { ClusterView } from '../core/cluster-view.js'
-import type { RepairTimes } from '../core/repair/repairer.js'
-import type { MissedLogDeps, StoredMisses } from '../core/requests/missed-log.js'
-import type { RowServicesDeps } from '../core/row-services.js'
-import type { VersionedStore } from '../core/store/versioned-store.js'
-import type { StreamingJournal } from '../core/streaming/streaming-journal.js'
-import type { LossMarker } from './lost-rows.js'
-import type { StoreIdentityFile } from './store-connection.js'
+import type { StaleDiskMarker } from '../../../agent/disk/rows-directory.ts'
+import type { Log } from '../../../agent/events/log.ts'
+import type { Host } from '../../../agent/feature.ts'
+import type { LocalFindings } from '../../../agent/health/local-findings.ts'
+import type { Rpc } from '../../../base/rpc.ts'
+import type { Span, Storage, StorageError } from '../../../base/storage.ts'
+import type { Traffic } from '../../common/agent/rpc/rpc-socket.ts'
+import type { ClusterView } from '../core/cluster-view.ts'
+import type { RepairTimes } from '../core/repair/repairer.ts'
+import type { MissedLogDeps, StoredMisses } from '../core/requests/missed-log.ts'
+import type { RowServicesDeps } from '../core/row-services.ts'
+import type { VersionedStore } from '../core/store/versioned-store.ts'
+import type { StreamingJournal } from '../core/streaming/streaming-journal.ts'
+import type { LossMarker } from './lost-rows.ts'
+import type { StoreIdentityFile } from './store-connection.ts'
 
 /** The part of an agent that its data plane uses. */
 export interface DataPlaneHost extends Pick<

@@ -8,18 +8,18 @@ import {
   PENDING_ENGINE_ID_FILE,
   ENGINE_ID_FILE,
   withRowsLostCondition,
-} from '../../../agent/disk/rows-directory.js'
-import { createAdvice, type AdvisedStep } from '../../../base/advice.js'
+} from '../../../agent/disk/rows-directory.ts'
+import { createAdvice, type AdvisedStep } from '../../../base/advice.ts'
 import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { ALL_KEYS, CorruptRowError, StorageError, type Storage } from '../../../base/storage.js'
-import { readJsonFile, replaceFile } from '../../../agent/disk/atomic-file.js'
-import { OperatorError } from '../../../agent/failure.js'
-import { findFirstKey } from '../core/corrupt-row-scan.js'
-import { writeDowngradeBlocker } from './level-storage.js'
-import { stripValueChecksum } from './checksummed-storage.js'
-import type { Sentinel } from './supervised-engine.js'
+import { ALL_KEYS, CorruptRowError, StorageError, type Storage } from '../../../base/storage.ts'
+import { readJsonFile, replaceFile } from '../../../agent/disk/atomic-file.ts'
+import { OperatorError } from '../../../agent/failure.ts'
+import { findFirstKey } from '../core/corrupt-row-scan.ts'
+import { writeDowngradeBlocker } from './level-storage.ts'
+import { stripValueChecksum } from './checksummed-storage.ts'
+import type { Sentinel } from './supervised-engine.ts'
 
 /** The key under which the engine stores the ID. It sorts before all rows. */
 const ENGINE_ID_KEY = Uint8Array.of(0x21, 0x65)

@@ -3,34 +3,34 @@
  * runs anti-entropy repair between that store and the other replicas, as it does for the embedded
  * store. Real and simulated agents run this assembly, each on its own platform.
  */
-import { ExternalStore, ExternalStoreView } from '../core/repair/external-store.js'
-import type { DataPlaneHost, ExternalPlatform } from './data-plane-platform.js'
-import type { KvState } from './kv-sources.js'
-import { RepairNow } from '../core/repair/repair-now.js'
-import { RepairService, type RepairResponder } from '../core/repair/repair-service.js'
+import { ExternalStore, ExternalStoreView } from '../core/repair/external-store.ts'
+import type { DataPlaneHost, ExternalPlatform } from './data-plane-platform.ts'
+import type { KvState } from './kv-sources.ts'
+import { RepairNow } from '../core/repair/repair-now.ts'
+import { RepairService, type RepairResponder } from '../core/repair/repair-service.ts'
 import {
   LoadReporter,
   publishStoreKind,
   reportUnlistedKeyspaces,
   startRepairReports,
   startStreamingReports,
-} from './metadata-reports.js'
-import { Repairer } from '../core/repair/repairer.js'
-import { ServiceRouter } from '../../common/core/rpc/service-router.js'
-import type { DataPlaneHooks, Host } from '../../../agent/feature.js'
-import type { Counter } from '../../../agent/system/counter.js'
-import type { Service } from '../../../base/rpc.js'
-import type { ReplicaState } from '../../../reports/replica-state.js'
-import { StoreConnection } from './store-connection.js'
-import { StoreProber } from './store-prober.js'
-import type { Millis } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { createFinding } from '../../../reports/finding.js'
-import { encodeStoreStatus } from '../../../reports/store-metadata.js'
-import { STORE_STATUS_METADATA_KEY } from '../../../base/metadata-keys.js'
-import type { StreamProgress } from '../../../cluster/changes/wire/streaming-metadata.js'
-import type { RepairMetadata } from '../../../reports/repair-metadata.js'
-import { redactSecrets, stripUrl } from '../../../base/secrets.js'
+} from './metadata-reports.ts'
+import { Repairer } from '../core/repair/repairer.ts'
+import { ServiceRouter } from '../../common/core/rpc/service-router.ts'
+import type { DataPlaneHooks, Host } from '../../../agent/feature.ts'
+import type { Counter } from '../../../agent/system/counter.ts'
+import type { Service } from '../../../base/rpc.ts'
+import type { ReplicaState } from '../../../reports/replica-state.ts'
+import { StoreConnection } from './store-connection.ts'
+import { StoreProber } from './store-prober.ts'
+import type { Millis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { createFinding } from '../../../reports/finding.ts'
+import { encodeStoreStatus } from '../../../reports/store-metadata.ts'
+import { STORE_STATUS_METADATA_KEY } from '../../../base/metadata-keys.ts'
+import type { StreamProgress } from '../../../cluster/changes/wire/streaming-metadata.ts'
+import type { RepairMetadata } from '../../../reports/repair-metadata.ts'
+import { redactSecrets, stripUrl } from '../../../base/secrets.ts'
 
 /**
  * A larger store gets larger repair segments, not more. Each round scans the list of segments, which

@@ -4,10 +4,10 @@
  */
 import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { GuardedLevel } from '../../../agent/disk/guarded-level.js'
-import { loadLevel, type LevelDatabase } from '../../../agent/disk/level-binding.js'
-import { SpanReader } from '../../../agent/disk/span-reader.js'
-import type { Change, Span } from '../../../base/storage.js'
+import { GuardedLevel } from '../../../agent/disk/guarded-level.ts'
+import { loadLevel, type LevelDatabase } from '../../../agent/disk/level-binding.ts'
+import { SpanReader } from '../../../agent/disk/span-reader.ts'
+import type { Change, Span } from '../../../base/storage.ts'
 
 /** Begins the names of the temporary databases, which are folders of the store. */
 export const FORMER_ROWS_PREFIX = 'scan-'

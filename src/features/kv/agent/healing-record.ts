@@ -7,8 +7,8 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { readManifestName } from '../../../agent/disk/level-manifest.js'
-import { PRIVATE_FILE_MODE } from '../../../agent/disk/private-files.js'
+import { readManifestName } from '../../../agent/disk/level-manifest.ts'
+import { PRIVATE_FILE_MODE } from '../../../agent/disk/private-files.ts'
 
 export const HEALING_RECORD_FILE = 'HEALING'
 

@@ -1,8 +1,8 @@
 /** Divides the work of `StoreHealer` into short steps, by the bounds of LevelDB's tables. */
-import { readManifest } from '../../../agent/disk/level-manifest.js'
-import { at } from '../../../base/assert.js'
-import type { Span } from '../../../base/storage.js'
-import type { HealingProgress } from './healing-record.js'
+import { readManifest } from '../../../agent/disk/level-manifest.ts'
+import { at } from '../../../base/assert.ts'
+import type { Span } from '../../../base/storage.ts'
+import type { HealingProgress } from './healing-record.ts'
 
 const KEYS_PER_STEP = 16
 

@@ -3,11 +3,11 @@
  * concurrent calls. Each write has the guarantees and the response of its own PUT or DELETE.
  */
 import * as v from 'valibot'
-import { errorResponse } from '../../../agent/api/error-response.js'
-import { HttpResponse } from '../../../agent/api/http-response.js'
-import { tryParseJson } from '../../../base/json.js'
-import { MAX_API_BATCH_ROWS, requestSchemas } from '../../../client/request-schemas.js'
-import { getWriteCost, type RowLimits } from './write-admission.js'
+import { errorResponse } from '../../../agent/api/error-response.ts'
+import { HttpResponse } from '../../../agent/api/http-response.ts'
+import { tryParseJson } from '../../../base/json.ts'
+import { MAX_API_BATCH_ROWS, requestSchemas } from '../../../client/request-schemas.ts'
+import { getWriteCost, type RowLimits } from './write-admission.ts'
 
 /**
  * Executes the writes concurrently, and responds with one result for each, in order.

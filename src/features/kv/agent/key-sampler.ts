@@ -2,7 +2,7 @@
  * Samples the keys of the client requests that this node coordinates. Each request has one coordinator,
  * so the samples of all nodes add up. Outside a sample, a request only finds the set of samples empty.
  */
-import type { Scope } from '../../../agent/system/scope.js'
+import type { Scope } from '../../../agent/system/scope.ts'
 import {
   blob,
   choice,
@@ -14,11 +14,11 @@ import {
   struct,
   text,
   varint,
-} from '../../../base/codec.js'
-import type { Codec, Infer } from '../../../base/codec.js'
-import { unknownMethodError, type Service } from '../../../base/rpc.js'
-import { KEY_MEASURES, MAX_SAMPLE_SECONDS } from '../../../base/key-sample-limits.js'
-import { MAX_NAME_BYTES } from '../../../gossip/identity.js'
+} from '../../../base/codec.ts'
+import type { Codec, Infer } from '../../../base/codec.ts'
+import { unknownMethodError, type Service } from '../../../base/rpc.ts'
+import { KEY_MEASURES, MAX_SAMPLE_SECONDS } from '../../../base/key-sample-limits.ts'
+import { MAX_NAME_BYTES } from '../../../gossip/identity.ts'
 import {
   addUsage,
   KeyCounts,
@@ -26,9 +26,9 @@ import {
   MAX_COUNTED_KEYS,
   NO_USAGE,
   type Usage,
-} from '../core/key-counts.js'
-import type { KeyValue, RequestListener } from '../core/requests/key-value.js'
-import { MAX_ROW_KEY_BYTES } from '../core/row.js'
+} from '../core/key-counts.ts'
+import type { KeyValue, RequestListener } from '../core/requests/key-value.ts'
+import { MAX_ROW_KEY_BYTES } from '../core/row.ts'
 
 export const SAMPLE_SERVICE = 'sample'
 export const USAGE_METHOD = `${SAMPLE_SERVICE}/usage`

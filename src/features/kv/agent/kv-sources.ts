@@ -1,13 +1,13 @@
 /** What the routes for rows read. */
-import type { ApiSources } from '../../../agent/api/sources.js'
-import type { FeatureState } from '../../../agent/feature.js'
-import type { RepairNow } from '../core/repair/repair-now.js'
-import type { StoreReplica } from '../core/repair/store-replica.js'
-import type { KeyValue } from '../core/requests/key-value.js'
-import type { Snapshots } from '../core/streaming/snapshots.js'
-import type { KeySampler } from './key-sampler.js'
-import type { StoreConnection } from './store-connection.js'
-import type { StoreProber } from './store-prober.js'
+import type { ApiSources } from '../../../agent/api/sources.ts'
+import type { FeatureState } from '../../../agent/feature.ts'
+import type { RepairNow } from '../core/repair/repair-now.ts'
+import type { StoreReplica } from '../core/repair/store-replica.ts'
+import type { KeyValue } from '../core/requests/key-value.ts'
+import type { Snapshots } from '../core/streaming/snapshots.ts'
+import type { KeySampler } from './key-sampler.ts'
+import type { StoreConnection } from './store-connection.ts'
+import type { StoreProber } from './store-prober.ts'
 
 export interface RowStores {
   /** Absent without --kv. */

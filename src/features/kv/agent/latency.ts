@@ -2,10 +2,10 @@
  * `GET /v1/latency`: collects from all agents how their recent requests for rows went. The figures are
  * sent only on request, so they cost no gossip.
  */
-import { noRingResponse } from '../../../agent/api/error-response.js'
-import { HttpResponse } from '../../../agent/api/http-response.js'
-import { RECENT_SECONDS, type Throughput } from '../../../agent/api/throughput.js'
-import type { AgentSources } from '../../../agent/feature.js'
+import { noRingResponse } from '../../../agent/api/error-response.ts'
+import { HttpResponse } from '../../../agent/api/http-response.ts'
+import { RECENT_SECONDS, type Throughput } from '../../../agent/api/throughput.ts'
+import type { AgentSources } from '../../../agent/feature.ts'
 import {
   encodeToBytes,
   list,
@@ -16,11 +16,11 @@ import {
   SHARED_WRITER_BYTES,
   struct,
   text,
-} from '../../../base/codec.js'
-import { compareNatural } from '../../../base/natural-order.js'
-import { unknownMethodError, type Service } from '../../../base/rpc.js'
-import type { LatencyResponse } from '../../../client/row-schemas.js'
-import { callPeer, surveyAgents } from './agent-survey.js'
+} from '../../../base/codec.ts'
+import { compareNatural } from '../../../base/natural-order.ts'
+import { unknownMethodError, type Service } from '../../../base/rpc.ts'
+import type { LatencyResponse } from '../../../client/row-schemas.ts'
+import { callPeer, surveyAgents } from './agent-survey.ts'
 
 export const LATENCY_SERVICE = 'latency'
 const LATENCY_METHOD = `${LATENCY_SERVICE}/recent`

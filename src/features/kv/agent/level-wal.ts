@@ -4,14 +4,14 @@
  * detected as corruption.
  */
 import { crc32 } from 'node:zlib'
-import { decodeBytes, encodeToBytes, struct, u48, type Infer } from '../../../base/codec.js'
-import type { Change } from '../../../base/storage.js'
-import type { Logged, Position, Wal } from '../core/wal.js'
-import type { LevelReader } from '../../../agent/disk/guarded-level.js'
-import { LevelFile, type LevelOptions } from '../../../agent/disk/level-file.js'
-import { createCorruptStoreError } from '../../../agent/disk/level-errors.js'
-import { readSpan } from '../../../agent/disk/span-reader.js'
-import { deleteSpan } from './level-engine.js'
+import { decodeBytes, encodeToBytes, struct, u48, type Infer } from '../../../base/codec.ts'
+import type { Change } from '../../../base/storage.ts'
+import type { Logged, Position, Wal } from '../core/wal.ts'
+import type { LevelReader } from '../../../agent/disk/guarded-level.ts'
+import { LevelFile, type LevelOptions } from '../../../agent/disk/level-file.ts'
+import { createCorruptStoreError } from '../../../agent/disk/level-errors.ts'
+import { readSpan } from '../../../agent/disk/span-reader.ts'
+import { deleteSpan } from './level-engine.ts'
 
 const CHECKSUM_BYTES = 4
 /** The key of the log's bounds. It sorts after every position. */

@@ -6,9 +6,9 @@
  * It also costs memory, time at a start, and free space for compaction. Small stores and tight disks
  * therefore use a small one. LevelDB takes the size only when it opens.
  */
-import { getFreeBytes, measureDirectory } from '../../../agent/disk/free-space.js'
-import type { LevelOptions } from '../../../agent/disk/level-file.js'
-import { measureLogBytes } from './log-preallocator.js'
+import { getFreeBytes, measureDirectory } from '../../../agent/disk/free-space.ts'
+import type { LevelOptions } from '../../../agent/disk/level-file.ts'
+import { measureLogBytes } from './log-preallocator.ts'
 
 const MIB = 1024 * 1024
 

@@ -1,13 +1,13 @@
 /** Loads the storage engine selected by `--storage`. */
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { errorMessage } from '../../../base/error-details.js'
-import { OperatorError } from '../../../agent/failure.js'
-import { parseEngineSocketPath } from '../../../agent/configuration/settings.js'
-import { importModule } from '../../../agent/system/import-module.js'
-import { SocketEngine } from './socket-engine.js'
-import type { OpenEngine } from '../../../base/storage.js'
-import type { NamedEngine } from './open-storage.js'
+import { errorMessage } from '../../../base/error-details.ts'
+import { OperatorError } from '../../../agent/failure.ts'
+import { parseEngineSocketPath } from '../../../agent/configuration/settings.ts'
+import { importModule } from '../../../agent/system/import-module.ts'
+import { SocketEngine } from './socket-engine.ts'
+import type { OpenEngine } from '../../../base/storage.ts'
+import type { NamedEngine } from './open-storage.ts'
 
 /**
  * Resolves an engine name to a function that opens the engine.

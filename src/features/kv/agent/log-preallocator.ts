@@ -7,8 +7,8 @@
  */
 import { access, readdir, stat, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
-import { listLogs } from '../../../agent/disk/level-logs.js'
-import { PREALLOCATED_LOG_BYTES } from '../../../agent/disk/log-check.js'
+import { listLogs } from '../../../agent/disk/level-logs.ts'
+import { PREALLOCATED_LOG_BYTES } from '../../../agent/disk/log-check.ts'
 
 /** LevelDB does not announce a new log, so the preallocator looks for one after this many writes. */
 export const PREALLOCATION_INTERVAL_WRITES = 256

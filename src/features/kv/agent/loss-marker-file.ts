@@ -2,8 +2,8 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { replaceFile, syncDirectory } from '../../../agent/disk/atomic-file.js'
-import type { LossMarker } from './lost-rows.js'
+import { replaceFile, syncDirectory } from '../../../agent/disk/atomic-file.ts'
+import type { LossMarker } from './lost-rows.ts'
 
 const MARKER_FILE = 'rows-were-lost'
 

@@ -3,9 +3,9 @@
  * because the evidence does not last until the next start: LevelDB deletes a corrupt log on opening,
  * and repair overwrites the watermarks that revealed a loss.
  */
-import { createFinding, describeFinding, type Finding } from '../../../reports/finding.js'
-import type { Log } from '../../../agent/events/log.js'
-import type { FindingReporter, LocalFindings } from '../../../agent/health/local-findings.js'
+import { createFinding, describeFinding, type Finding } from '../../../reports/finding.ts'
+import type { Log } from '../../../agent/events/log.ts'
+import type { FindingReporter, LocalFindings } from '../../../agent/health/local-findings.ts'
 
 export interface LossMarker {
   /** Returns the cause that was written; undefined if there is no marker. */

@@ -1,8 +1,8 @@
 /** Warns of a disk that is filling up, from the point at which streaming to it pauses. */
-import { DiskReserve, getFreeBytes } from '../../../agent/disk/free-space.js'
-import type { FindingReporter } from '../../../agent/health/local-findings.js'
-import { getStreamingReserve } from '../../../cluster/changes/streaming/streaming-space.js'
-import { createFinding } from '../../../reports/finding.js'
+import { DiskReserve, getFreeBytes } from '../../../agent/disk/free-space.ts'
+import type { FindingReporter } from '../../../agent/health/local-findings.ts'
+import { getStreamingReserve } from '../../../cluster/changes/streaming/streaming-space.ts'
+import { createFinding } from '../../../reports/finding.ts'
 
 export const LOW_DISK_CHECK_INTERVAL_MS = 10_000
 

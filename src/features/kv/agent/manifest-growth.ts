@@ -5,8 +5,8 @@
  */
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { readManifestName } from '../../../agent/disk/level-manifest.js'
-import { measureLogBytes } from './log-preallocator.js'
+import { readManifestName } from '../../../agent/disk/level-manifest.ts'
+import { measureLogBytes } from './log-preallocator.ts'
 
 /** Compaction writes about 700 GiB for this growth. Requests wait while an open reads it. */
 export const MAX_MANIFEST_GROWTH_BYTES = 16 * 1024 * 1024

@@ -2,34 +2,34 @@
  * Publishes the data plane's streaming progress, repair progress and load as node metadata. The
  * node gossips an entry only when its value changes.
  */
-import type { FindingReporter } from '../../../agent/health/local-findings.js'
-import { createFinding } from '../../../reports/finding.js'
+import type { FindingReporter } from '../../../agent/health/local-findings.ts'
+import { createFinding } from '../../../reports/finding.ts'
 import {
   LOAD_METADATA_KEY,
   REPAIR_METADATA_KEY,
   STORE_KIND_METADATA_KEY,
   STREAMING_METADATA_KEY,
   type ReservedKey,
-} from '../../../base/metadata-keys.js'
-import type { Millis } from '../../../base/machine.js'
-import type { Span } from '../../../base/storage.js'
+} from '../../../base/metadata-keys.ts'
+import type { Millis } from '../../../base/machine.ts'
+import type { Span } from '../../../base/storage.ts'
 import {
   encodeStreamProgress,
   STREAMING_REPORT_INTERVAL_MS,
   type StreamProgress,
-} from '../../../cluster/changes/wire/streaming-metadata.js'
+} from '../../../cluster/changes/wire/streaming-metadata.ts'
 import {
   divideLoad,
   encodeLoad,
   hashKeyspace,
   shouldPublishLoad,
   type KeyspaceSizes,
-} from '../../../cluster/changes/wire/load-metadata.js'
-import { getKeyspaceLabel, type RecordKeyspace } from '../../../cluster/record/record.js'
-import { encodeRepairMetadata, type RepairMetadata } from '../../../reports/repair-metadata.js'
-import type { Scope } from '../../../agent/system/scope.js'
-import { getKeyspaceSpan } from '../core/row.js'
-import type { DataPlaneHost, RowDisk } from './data-plane-platform.js'
+} from '../../../cluster/changes/wire/load-metadata.ts'
+import { getKeyspaceLabel, type RecordKeyspace } from '../../../cluster/record/record.ts'
+import { encodeRepairMetadata, type RepairMetadata } from '../../../reports/repair-metadata.ts'
+import type { Scope } from '../../../agent/system/scope.ts'
+import { getKeyspaceSpan } from '../core/row.ts'
+import type { DataPlaneHost, RowDisk } from './data-plane-platform.ts'
 
 type Publish = (key: ReservedKey, value: Uint8Array) => void
 type ReportingHost = Pick<DataPlaneHost, 'storageScope' | 'publish' | 'log'>

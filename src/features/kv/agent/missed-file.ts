@@ -4,8 +4,8 @@
  */
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { readJsonFile, replaceFile } from '../../../agent/disk/atomic-file.js'
-import type { StoredMisses } from '../core/requests/missed-log.js'
+import { readJsonFile, replaceFile } from '../../../agent/disk/atomic-file.ts'
+import type { StoredMisses } from '../core/requests/missed-log.ts'
 
 const FILE_NAME = 'missed.json'
 

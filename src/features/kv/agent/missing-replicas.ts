@@ -1,10 +1,10 @@
 /** Explains a request that failed because a row has too few replicas for its consistency level. */
-import { isLocalLevel, type ConsistencyLevel } from '../../../base/consistency-level.js'
-import { command, msg, type StructuredMessage } from '../../../base/message.js'
-import { listMoveParts } from '../../../cluster/record/batch.js'
-import { findRingMember, type RingRecord } from '../../../cluster/record/record.js'
-import type { Replication } from '../../../ring/replication.js'
-import type { AckShortfall } from '../core/requests/consistency.js'
+import { isLocalLevel, type ConsistencyLevel } from '../../../base/consistency-level.ts'
+import { command, msg, type StructuredMessage } from '../../../base/message.ts'
+import { listMoveParts } from '../../../cluster/record/batch.ts'
+import { findRingMember, type RingRecord } from '../../../cluster/record/record.ts'
+import type { Replication } from '../../../ring/replication.ts'
+import type { AckShortfall } from '../core/requests/consistency.ts'
 
 /** A request, and the ring as its coordinator sees it. */
 export interface RequestPlacement {

@@ -4,14 +4,14 @@
  */
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { readFileIfExists, replaceFile, syncDirectory } from '../../../agent/disk/atomic-file.js'
-import { OperatorError } from '../../../agent/failure.js'
-import type { Host } from '../../../agent/feature.js'
-import { tryParseJson } from '../../../base/json.js'
-import { ExternalDataPlane } from './external-data-plane.js'
-import type { KvState } from './kv-sources.js'
-import { createNodePlatform } from './node-platform.js'
-import type { StoreIdentityFile } from './store-connection.js'
+import { readFileIfExists, replaceFile, syncDirectory } from '../../../agent/disk/atomic-file.ts'
+import { OperatorError } from '../../../agent/failure.ts'
+import type { Host } from '../../../agent/feature.ts'
+import { tryParseJson } from '../../../base/json.ts'
+import { ExternalDataPlane } from './external-data-plane.ts'
+import type { KvState } from './kv-sources.ts'
+import { createNodePlatform } from './node-platform.ts'
+import type { StoreIdentityFile } from './store-connection.ts'
 
 const STORE_FILE = 'store.json'
 

@@ -3,9 +3,9 @@
  * in its tables, and does not announce a flush. But its logs hold the latest writes, so their size
  * tells how far back those reach.
  */
-import type { Change } from '../../../base/storage.js'
-import { decodeRowKeyspace } from '../core/row.js'
-import { LARGE_BUFFER_BYTES } from './level-write-buffer.js'
+import type { Change } from '../../../base/storage.ts'
+import { decodeRowKeyspace } from '../core/row.ts'
+import { LARGE_BUFFER_BYTES } from './level-write-buffer.ts'
 
 /** Writes are summed in segments of this size, so about this much may be misattributed. */
 const SEGMENT_BYTES = 64 * 1024

@@ -1,8 +1,8 @@
 /** Gossips how many requests this node serves as a replica. An idle or steady node gossips nothing. */
-import type { Host } from '../../../agent/feature.js'
-import type { Millis } from '../../../base/machine.js'
-import { REQUEST_RATE_METADATA_KEY } from '../../../base/metadata-keys.js'
-import { encodeRequestRate } from '../../../reports/request-rate.js'
+import type { Host } from '../../../agent/feature.ts'
+import type { Millis } from '../../../base/machine.ts'
+import { REQUEST_RATE_METADATA_KEY } from '../../../base/metadata-keys.ts'
+import { encodeRequestRate } from '../../../reports/request-rate.ts'
 
 const INTERVAL_MS: Millis = 5000
 /** A rate is published once it differs from the last one by more than this fraction. */

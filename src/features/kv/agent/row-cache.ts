@@ -13,9 +13,9 @@
  * write of a hash is tracked, so writes must end in the order in which they began. The queues in
  * `LevelFile` and `SupervisedEngine` ensure that.
  */
-import { compareBytes } from '../../../base/byte-order.js'
-import type { Change } from '../../../base/storage.js'
-import { hashKey } from '../../../ring/token.js'
+import { compareBytes } from '../../../base/byte-order.ts'
+import type { Change } from '../../../base/storage.ts'
+import { hashKey } from '../../../ring/token.ts'
 
 const GENERATION_BYTES = 2 * 1024 * 1024
 /** Larger keys and values are not cached: their size outweighs the fixed cost of a disk read. */

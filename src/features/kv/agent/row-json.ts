@@ -1,8 +1,8 @@
 /** Formats rows and their timestamps for the API's responses. */
 import { isUtf8 } from 'node:buffer'
-import type { HlcTime } from '../core/hybrid-clock.js'
-import { isWritten } from '../core/store/row-fence.js'
-import { decodeRowVersion, type Fence, type RowTimestamp, type Version } from '../core/version.js'
+import type { HlcTime } from '../core/hybrid-clock.ts'
+import { isWritten } from '../core/store/row-fence.ts'
+import { decodeRowVersion, type Fence, type RowTimestamp, type Version } from '../core/version.ts'
 
 /** Decodes a stored version. Returns undefined for an entry that holds only a fencing token. */
 export function decodeWrittenVersion(stored: Uint8Array | null): Version | undefined {

@@ -1,14 +1,14 @@
 /** Parses the query parameters of a row request. */
-import { errorResponse } from '../../../agent/api/error-response.js'
-import type { HttpResponse } from '../../../agent/api/http-response.js'
-import { CONSISTENCY_LEVELS, type ConsistencyLevel } from '../../../base/consistency-level.js'
-import { utf8Length } from '../../../base/utf8.js'
-import { DEFAULT_ROW_TIMEOUT_MS } from '../../../base/row-timeout.js'
-import { MAX_LOCK_NAME_BYTES } from '../../../locks/lock.js'
-import { isHostId } from '../../../gossip/identity.js'
-import { nextHlcTime, MIN_HLC_TIME, type HlcTime } from '../core/hybrid-clock.js'
-import { levelWithFence } from '../core/store/row-fence.js'
-import type { Fence, RowTimestamp } from '../core/version.js'
+import { errorResponse } from '../../../agent/api/error-response.ts'
+import type { HttpResponse } from '../../../agent/api/http-response.ts'
+import { CONSISTENCY_LEVELS, type ConsistencyLevel } from '../../../base/consistency-level.ts'
+import { utf8Length } from '../../../base/utf8.ts'
+import { DEFAULT_ROW_TIMEOUT_MS } from '../../../base/row-timeout.ts'
+import { MAX_LOCK_NAME_BYTES } from '../../../locks/lock.ts'
+import { isHostId } from '../../../gossip/identity.ts'
+import { nextHlcTime, MIN_HLC_TIME, type HlcTime } from '../core/hybrid-clock.ts'
+import { levelWithFence } from '../core/store/row-fence.ts'
+import type { Fence, RowTimestamp } from '../core/version.ts'
 
 /** The parameters of a read or write request. */
 export interface RowQuery {

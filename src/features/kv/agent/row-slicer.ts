@@ -5,7 +5,7 @@
  * The responses to several slices can still arrive in one turn. A limit on unfinished rows would
  * prevent that, but one slow or distant replica would then hold up the batches of all clients.
  */
-import type { ScheduleTimer } from '../../../base/timers.js'
+import type { ScheduleTimer } from '../../../base/timers.ts'
 
 /** A few milliseconds of CPU time, and enough rows to share the cost of a request to a replica. */
 export const ROWS_PER_TURN = 128

@@ -1,22 +1,22 @@
 /** Reads or writes one row, and turns the outcome into a response. */
-import { errorResponse } from '../../../agent/api/error-response.js'
-import { HttpResponse } from '../../../agent/api/http-response.js'
-import { assertDefined } from '../../../base/assert.js'
-import { encodeUtf8, hasLoneSurrogate, utf8Length } from '../../../base/utf8.js'
-import { getNodeName } from '../../../cluster/record/record.js'
-import type { KeyValue, PutResult } from '../core/requests/key-value.js'
-import { describeRejection, type ReplicaResponse } from '../core/requests/request.js'
-import { MAX_ROW_KEY_BYTES, MAX_ROW_VALUE_BYTES, decodeVersionTimestamp } from '../core/row.js'
-import { compareVersions } from '../core/version.js'
+import { errorResponse } from '../../../agent/api/error-response.ts'
+import { HttpResponse } from '../../../agent/api/http-response.ts'
+import { assertDefined } from '../../../base/assert.ts'
+import { encodeUtf8, hasLoneSurrogate, utf8Length } from '../../../base/utf8.ts'
+import { getNodeName } from '../../../cluster/record/record.ts'
+import type { KeyValue, PutResult } from '../core/requests/key-value.ts'
+import { describeRejection, type ReplicaResponse } from '../core/requests/request.ts'
+import { MAX_ROW_KEY_BYTES, MAX_ROW_VALUE_BYTES, decodeVersionTimestamp } from '../core/row.ts'
+import { compareVersions } from '../core/version.ts'
 import {
   ROW_TOO_LONG,
   BUSY,
   LONE_SURROGATE,
   toFailureResponse,
   rejectUnknownKeyspace,
-} from './row-errors.js'
-import { decodeWrittenVersion, toVersionJson, formatTimestamp, formatHlcTime } from './row-json.js'
-import type { RowQuery } from './row-query.js'
+} from './row-errors.ts'
+import { decodeWrittenVersion, toVersionJson, formatTimestamp, formatHlcTime } from './row-json.ts'
+import type { RowQuery } from './row-query.ts'
 
 export async function putRow(
   kv: KeyValue,

@@ -2,25 +2,25 @@
  * `GET /v1/snapshot`: the cluster's keyspaces, settings and rows as JSON lines, for
  * `murmur snapshot`. A closing line has the row count. A snapshot without it is incomplete.
  */
-import { command, msg, setting } from '../../../base/message.js'
-import { isWritten } from '../core/store/row-fence.js'
-import { decodeRowEntry } from '../core/row.js'
-import type { GapListener, SnapshotPlan } from '../core/streaming/snapshots.js'
-import type { Entry } from '../../../base/storage.js'
-import { getStoreKinds } from '../../../cluster/changes/wire/streaming-metadata.js'
+import { command, msg, setting } from '../../../base/message.ts'
+import { isWritten } from '../core/store/row-fence.ts'
+import { decodeRowEntry } from '../core/row.ts'
+import type { GapListener, SnapshotPlan } from '../core/streaming/snapshots.ts'
+import type { Entry } from '../../../base/storage.ts'
+import { getStoreKinds } from '../../../cluster/changes/wire/streaming-metadata.ts'
 import {
   findKeyspaceByLabel,
   getKeyspaceLabel,
   getNodeName,
   type RingRecord,
-} from '../../../cluster/record/record.js'
-import { formatFactor, type Replication } from '../../../ring/replication.js'
-import { monotonic, wallTime } from '../../../agent/system/clock.js'
-import { RESPONSE_CHUNK_CHARS, withKeepaliveSpaces } from './batch-reads.js'
-import { encodeValueForJson } from './row-json.js'
-import { errorResponse, noRingResponse } from '../../../agent/api/error-response.js'
-import type { KvSources } from './kv-sources.js'
-import { HttpResponse } from '../../../agent/api/http-response.js'
+} from '../../../cluster/record/record.ts'
+import { formatFactor, type Replication } from '../../../ring/replication.ts'
+import { monotonic, wallTime } from '../../../agent/system/clock.ts'
+import { RESPONSE_CHUNK_CHARS, withKeepaliveSpaces } from './batch-reads.ts'
+import { encodeValueForJson } from './row-json.ts'
+import { errorResponse, noRingResponse } from '../../../agent/api/error-response.ts'
+import type { KvSources } from './kv-sources.ts'
+import { HttpResponse } from '../../../agent/api/http-response.ts'
 
 /** Preserves a leading byte order mark. Stripping it would produce the key of a different row. */
 const KEY_DECODER = new TextDecoder('utf-8', { ignoreBOM: true })

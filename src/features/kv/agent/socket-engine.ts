@@ -13,9 +13,9 @@ import {
   type Engine,
   type Entry,
   type Span,
-} from '../../../base/storage.js'
-import { errorMessage } from '../../../base/error-details.js'
-import { FrameReader } from '../../../agent/net/frames.js'
+} from '../../../base/storage.ts'
+import { errorMessage } from '../../../base/error-details.ts'
+import { FrameReader } from '../../../agent/net/frames.ts'
 
 /** How long to wait for an engine that is started together with the agent. */
 const STARTUP_TIMEOUT_MS = 10_000

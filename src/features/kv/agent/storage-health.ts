@@ -2,16 +2,16 @@
  * Reports when the store starts to reject all writes (for example on a full disk, or without free
  * file descriptors) and when it recovers. Periodic probes detect both even if no client is writing.
  */
-import { createFinding, describeFinding, type Finding } from '../../../reports/finding.js'
-import { STALL_TIMEOUT_MS, type WriteDelay } from '../core/store/stall-detector.js'
-import type { AdvisedStep } from '../../../base/advice.js'
-import { DEFAULT_ROW_TIMEOUT_MS } from '../../../base/row-timeout.js'
-import type { StorageError } from '../../../base/storage.js'
-import { WRITE_DELAY_ADVICE } from '../../../agent/disk/level-errors.js'
-import { withRowsLostCondition } from '../../../agent/disk/rows-directory.js'
-import type { Log } from '../../../agent/events/log.js'
-import type { FindingReporter } from '../../../agent/health/local-findings.js'
-import type { Scope } from '../../../agent/system/scope.js'
+import { createFinding, describeFinding, type Finding } from '../../../reports/finding.ts'
+import { STALL_TIMEOUT_MS, type WriteDelay } from '../core/store/stall-detector.ts'
+import type { AdvisedStep } from '../../../base/advice.ts'
+import { DEFAULT_ROW_TIMEOUT_MS } from '../../../base/row-timeout.ts'
+import type { StorageError } from '../../../base/storage.ts'
+import { WRITE_DELAY_ADVICE } from '../../../agent/disk/level-errors.ts'
+import { withRowsLostCondition } from '../../../agent/disk/rows-directory.ts'
+import type { Log } from '../../../agent/events/log.ts'
+import type { FindingReporter } from '../../../agent/health/local-findings.ts'
+import type { Scope } from '../../../agent/system/scope.ts'
 
 const PROBE_INTERVAL_MS = 10_000
 

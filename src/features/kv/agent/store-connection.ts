@@ -6,8 +6,8 @@
  * it does not have. Until a store has reported an ID and an epoch, it counts as down: nothing would
  * show that it was emptied, and movements would not wait for it.
  */
-import type { StoreStatus } from '../../../base/store-status.js'
-import type { StoreProgress } from '../../../client/client.js'
+import type { StoreStatus } from '../../../base/store-status.ts'
+import type { StoreProgress } from '../../../client/client.ts'
 
 const NO_PROGRESS: StoreProgress = { streams: [], behind: [] }
 

@@ -13,14 +13,14 @@
  */
 // oxlint-disable-next-line murmur/scoped -- the store is public, and has no scope
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { LevelReader } from '../../../agent/disk/guarded-level.js'
-import type { LevelFile } from '../../../agent/disk/level-file.js'
-import { SpanReader } from '../../../agent/disk/span-reader.js'
-import { monotonic } from '../../../agent/system/clock.js'
-import { compareBytes } from '../../../base/byte-order.js'
-import { StorageError, type Change, type Entry, type Span } from '../../../base/storage.js'
-import { HEALED, writeHealingProgress, type HealingProgress } from './healing-record.js'
-import { planHealing, type HealingStep } from './healing-steps.js'
+import type { LevelReader } from '../../../agent/disk/guarded-level.ts'
+import type { LevelFile } from '../../../agent/disk/level-file.ts'
+import { SpanReader } from '../../../agent/disk/span-reader.ts'
+import { monotonic } from '../../../agent/system/clock.ts'
+import { compareBytes } from '../../../base/byte-order.ts'
+import { StorageError, type Change, type Entry, type Span } from '../../../base/storage.ts'
+import { HEALED, writeHealingProgress, type HealingProgress } from './healing-record.ts'
+import { planHealing, type HealingStep } from './healing-steps.ts'
 
 /** Healing works for a twentieth of the time, so it also slows down on a busy machine. */
 const PAUSE_PER_WORK = 19

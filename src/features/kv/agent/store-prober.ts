@@ -5,10 +5,10 @@
  *
  * A store takes part by subscribing. One that does not is judged by its connection alone.
  */
-import type { Scope } from '../../../agent/system/scope.js'
-import type { Millis } from '../../../base/machine.js'
-import type { StoreProbe, StoreProbeAnswer } from '../../../client/client.js'
-import { STALL_TIMEOUT_MS } from '../core/store/stall-detector.js'
+import type { Scope } from '../../../agent/system/scope.ts'
+import type { Millis } from '../../../base/machine.ts'
+import type { StoreProbe, StoreProbeAnswer } from '../../../client/client.ts'
+import { STALL_TIMEOUT_MS } from '../core/store/stall-detector.ts'
 
 const PROBE_INTERVAL_MS: Millis = 2000
 

@@ -5,16 +5,16 @@ import {
   toCleanupResponse,
   toStreamingResponse,
   type PeerSources,
-} from '../../../agent/api/streaming-responses.js'
-import type { Millis } from '../../../base/machine.js'
-import type { DataPlaneTask } from '../../../client/client.js'
-import type { DeepReadonly } from '../../../client/response-types.js'
+} from '../../../agent/api/streaming-responses.ts'
+import type { Millis } from '../../../base/machine.ts'
+import type { DataPlaneTask } from '../../../client/client.ts'
+import type { DeepReadonly } from '../../../client/response-types.ts'
 import {
   MoveNotifier,
   type MoveNotification,
-} from '../../../cluster/changes/streaming/move-notifier.js'
-import type { StoreRepairOrder } from '../core/repair/store-replica.js'
-import type { KvSources } from './kv-sources.js'
+} from '../../../cluster/changes/streaming/move-notifier.ts'
+import type { StoreRepairOrder } from '../core/repair/store-replica.ts'
+import type { KvSources } from './kv-sources.ts'
 
 export type StoreOrder = MoveNotification | StoreRepairOrder
 

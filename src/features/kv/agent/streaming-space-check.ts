@@ -1,8 +1,8 @@
 /** Enforces the limit of `cluster/changes/streaming/streaming-space.ts` on the disk of the row store. */
-import { DiskReserve, getFreeBytes } from '../../../agent/disk/free-space.js'
-import { StorageError } from '../../../base/storage.js'
-import { getStreamingReserve } from '../../../cluster/changes/streaming/streaming-space.js'
-import type { SpaceCheck } from '../core/streaming/span-transfer.js'
+import { DiskReserve, getFreeBytes } from '../../../agent/disk/free-space.ts'
+import { StorageError } from '../../../base/storage.ts'
+import { getStreamingReserve } from '../../../cluster/changes/streaming/streaming-space.ts'
+import type { SpaceCheck } from '../core/streaming/span-transfer.ts'
 
 /** @param minFreeBytes the free space below which the store rejects all writes */
 export function createStreamingSpaceCheck(

@@ -17,16 +17,16 @@ import {
   type Engine,
   type Entry,
   type Span,
-} from '../../../base/storage.js'
-import { isSpaceFreeing } from '../core/space-freeing-writes.js'
-import { describeValue } from '../../../base/describe-value.js'
-import { compareBytes } from '../../../base/byte-order.js'
-import type { DiskReserve } from '../../../agent/disk/free-space.js'
-import { isDiskFullError } from '../../../agent/disk/disk-fault.js'
-import { countChangeBytes } from '../../../agent/disk/level-file.js'
-import { errorMessage } from '../../../base/error-details.js'
-import { monotonic } from '../../../agent/system/clock.js'
-import { ChecksummedStorage } from './checksummed-storage.js'
+} from '../../../base/storage.ts'
+import { isSpaceFreeing } from '../core/space-freeing-writes.ts'
+import { describeValue } from '../../../base/describe-value.ts'
+import { compareBytes } from '../../../base/byte-order.ts'
+import type { DiskReserve } from '../../../agent/disk/free-space.ts'
+import { isDiskFullError } from '../../../agent/disk/disk-fault.ts'
+import { countChangeBytes } from '../../../agent/disk/level-file.ts'
+import { errorMessage } from '../../../base/error-details.ts'
+import { monotonic } from '../../../agent/system/clock.ts'
+import { ChecksummedStorage } from './checksummed-storage.ts'
 
 export const ENGINE_CALL_TIMEOUT_MS = 10_000
 

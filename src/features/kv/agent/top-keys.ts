@@ -1,27 +1,27 @@
 /** `GET /v1/top-keys`: adds up the samples of all agents that take requests for rows. */
-import { errorResponse, noRingResponse } from '../../../agent/api/error-response.js'
-import { HttpResponse } from '../../../agent/api/http-response.js'
-import type { RouteRequest } from '../../../agent/api/route-handler.js'
-import type { AgentSources } from '../../../agent/feature.js'
-import { encodeToBytes, SHARED_WRITER_BYTES, varint } from '../../../base/codec.js'
-import { formatList } from '../../../base/format-list.js'
-import type { Address, Millis } from '../../../base/machine.js'
-import { command, msg } from '../../../base/message.js'
+import { errorResponse, noRingResponse } from '../../../agent/api/error-response.ts'
+import { HttpResponse } from '../../../agent/api/http-response.ts'
+import type { RouteRequest } from '../../../agent/api/route-handler.ts'
+import type { AgentSources } from '../../../agent/feature.ts'
+import { encodeToBytes, SHARED_WRITER_BYTES, varint } from '../../../base/codec.ts'
+import { formatList } from '../../../base/format-list.ts'
+import type { Address, Millis } from '../../../base/machine.ts'
+import { command, msg } from '../../../base/message.ts'
 import {
   DEFAULT_SAMPLE_SECONDS,
   DEFAULT_TOP_KEYS,
   KEY_MEASURES,
   MAX_SAMPLE_SECONDS,
   MAX_TOP_KEYS,
-} from '../../../base/key-sample-limits.js'
-import type { TopKeysResponse } from '../../../client/row-schemas.js'
-import { getTokenRing } from '../../../cluster/plan/layout.js'
-import { getNodeName, type RingRecord } from '../../../cluster/record/record.js'
-import type { MemberView } from '../../../gossip/view.js'
-import { getPlacement } from '../../../ring/placement.js'
-import { tokenOf } from '../../../ring/token.js'
-import { addUsage, KeyCounts, NO_USAGE, type KeyCount, type Usage } from '../core/key-counts.js'
-import { callPeer, isUnknownRequest, surveyAgents } from './agent-survey.js'
+} from '../../../base/key-sample-limits.ts'
+import type { TopKeysResponse } from '../../../client/row-schemas.ts'
+import { getTokenRing } from '../../../cluster/plan/layout.ts'
+import { getNodeName, type RingRecord } from '../../../cluster/record/record.ts'
+import type { MemberView } from '../../../gossip/view.ts'
+import { getPlacement } from '../../../ring/placement.ts'
+import { tokenOf } from '../../../ring/token.ts'
+import { addUsage, KeyCounts, NO_USAGE, type KeyCount, type Usage } from '../core/key-counts.ts'
+import { callPeer, isUnknownRequest, surveyAgents } from './agent-survey.ts'
 import {
   COUNTS_METHOD,
   keySampleCodec,
@@ -31,7 +31,7 @@ import {
   type KeySample,
   type KeySampler,
   type SampleRequest,
-} from './key-sampler.js'
+} from './key-sampler.ts'
 
 interface SampleSources extends Pick<AgentSources, 'view' | 'record' | 'features'> {
   readonly keySampler?: KeySampler | undefined

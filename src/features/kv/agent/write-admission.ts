@@ -3,10 +3,10 @@
  * as much work as a node finishes well within the default timeout. Otherwise all admitted rows would
  * compete, and time out together.
  */
-import { MAX_BODY_BYTES } from '../../../agent/api/upload-memory.js'
-import { MAX_API_BATCH_ROWS } from '../../../client/request-schemas.js'
-import type { ByteSemaphore } from '../../../base/byte-semaphore.js'
-import type { RowSlicer } from './row-slicer.js'
+import { MAX_BODY_BYTES } from '../../../agent/api/upload-memory.ts'
+import { MAX_API_BATCH_ROWS } from '../../../client/request-schemas.ts'
+import type { ByteSemaphore } from '../../../base/byte-semaphore.ts'
+import type { RowSlicer } from './row-slicer.ts'
 
 /** The limits that all row requests share. */
 export interface RowLimits {

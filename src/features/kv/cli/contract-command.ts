@@ -1,10 +1,10 @@
 /** Defines `murmur contract`, which tests a storage engine or an external store. */
 import { Option, type Command } from 'commander'
-import { MAX_STORAGE_KEY_BYTES } from '../../../base/storage.js'
-import type { CommandContext } from '../../../cli/command-context.js'
-import type { ContractOptions } from './rows/contract.js'
-import { usageError } from '../../../cli/failure.js'
-import { integerParser } from '../../../cli/numbers.js'
+import { MAX_STORAGE_KEY_BYTES } from '../../../base/storage.ts'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import type { ContractOptions } from './rows/contract.ts'
+import { usageError } from '../../../cli/failure.ts'
+import { integerParser } from '../../../cli/numbers.ts'
 
 const NOTES = `
 An engine must be empty, and is left empty. A module gets a fresh directory for each rule. The last
@@ -50,10 +50,10 @@ export function addContractCommand(program: Command, context: CommandContext): v
       if ((engine === undefined) === (store === ''))
         throw usageError('Name either a storage engine, or an external store with --store COMMAND.')
       if (engine === undefined) {
-        const { testStore } = await import('./store-contract/test-store.js')
+        const { testStore } = await import('./store-contract/test-store.ts')
         return testStore(store, json, context)
       }
-      const { testEngine, writeUntilKilled } = await import('./rows/contract.js')
+      const { testEngine, writeUntilKilled } = await import('./rows/contract.ts')
       if (options.untilKilled === undefined) return testEngine(engine, options, context)
       return writeUntilKilled(engine, options.untilKilled, context)
     })

@@ -2,8 +2,8 @@
 import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { errorMessage } from '../../../base/error-details.js'
-import { usageError } from '../../../cli/failure.js'
+import { errorMessage } from '../../../base/error-details.ts'
+import { usageError } from '../../../cli/failure.ts'
 
 export interface RuleResult {
   readonly rule: string

@@ -1,9 +1,9 @@
 /** The commands of the key-value store. */
-import type { FeatureCommands } from '../../../cli/feature-commands.js'
-import { addContractCommand } from './contract-command.js'
-import { addKvCommand } from './kv-command.js'
-import { addRepairCommands } from './repair-command.js'
-import { addSnapshotCommand } from './snapshot-command.js'
+import type { FeatureCommands } from '../../../cli/feature-commands.ts'
+import { addContractCommand } from './contract-command.ts'
+import { addKvCommand } from './kv-command.ts'
+import { addRepairCommands } from './repair-command.ts'
+import { addSnapshotCommand } from './snapshot-command.ts'
 
 export const commands: FeatureCommands = {
   groups: {

@@ -1,14 +1,14 @@
 /** Implements `murmur kv latency`. */
-import { escapeDeep } from '../../../base/escape-text.js'
-import { callAgentWithBody, RESPONSE_TIMEOUT_MS } from '../../../cli/client/api.js'
-import { resolveTargetUrl } from '../../../cli/client/target.js'
-import type { CommandContext } from '../../../cli/command-context.js'
-import { formatTable } from '../../../cli/layout/table.js'
-import { formatMillis } from '../../../cli/layout/time.js'
-import { printResult } from '../../../cli/queries/print-response.js'
-import type { QueryOptions } from '../../../cli/query-options.js'
-import type { LatencyResponse } from '../../../client/row-schemas.js'
-import { formatMissingAgents } from './missing-agents.js'
+import { escapeDeep } from '../../../base/escape-text.ts'
+import { callAgentWithBody, RESPONSE_TIMEOUT_MS } from '../../../cli/client/api.ts'
+import { resolveTargetUrl } from '../../../cli/client/target.ts'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import { formatTable } from '../../../cli/layout/table.ts'
+import { formatMillis } from '../../../cli/layout/time.ts'
+import { printResult } from '../../../cli/queries/print-response.ts'
+import type { QueryOptions } from '../../../cli/query-options.ts'
+import type { LatencyResponse } from '../../../client/row-schemas.ts'
+import { formatMissingAgents } from './missing-agents.ts'
 
 export async function printLatency(options: QueryOptions, context: CommandContext): Promise<void> {
   const { body, data } = await callAgentWithBody(

@@ -1,7 +1,7 @@
 /** Declares `murmur repair status` and `murmur repair now`. */
 import type { Command } from 'commander'
-import type { CommandContext } from '../../../cli/command-context.js'
-import { defineQueryCommand, type QueryOptions } from '../../../cli/query-options.js'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import { defineQueryCommand, type QueryOptions } from '../../../cli/query-options.ts'
 
 export function addRepairCommands(program: Command, context: CommandContext): void {
   const repair = program.command('repair').description('inspect or trigger anti-entropy repair')
@@ -12,14 +12,14 @@ export function addRepairCommands(program: Command, context: CommandContext): vo
   )
     .addHelpText('after', REPAIR_NOTES)
     .action(async (options: QueryOptions) => {
-      const { printRepairStatus } = await import('./repair.js')
+      const { printRepairStatus } = await import('./repair.ts')
       await printRepairStatus(options, context)
     })
   defineQueryCommand(repair, 'now', 'start a repair ahead of schedule')
     .argument('[keyspace]', 'the keyspace to repair (default: all)')
     .addHelpText('after', REPAIR_NOW_NOTES)
     .action(async (keyspace: string | undefined, options: QueryOptions) => {
-      const { repairNow } = await import('./repair.js')
+      const { repairNow } = await import('./repair.ts')
       await repairNow(keyspace, options, context)
     })
 }

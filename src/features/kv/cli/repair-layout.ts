@@ -1,8 +1,8 @@
 /** The text output of `murmur repair status`. */
-import type { RepairStatusResponse } from '../../../client/response-schemas.js'
-import { formatNameList } from '../../../cli/layout/names.js'
-import { formatTable } from '../../../cli/layout/table.js'
-import { formatAge } from '../../../cli/layout/time.js'
+import type { RepairStatusResponse } from '../../../client/response-schemas.ts'
+import { formatNameList } from '../../../cli/layout/names.ts'
+import { formatTable } from '../../../cli/layout/table.ts'
+import { formatAge } from '../../../cli/layout/time.ts'
 
 export function formatRepairStatus(
   { keyspaces, behind, unknown = [], externalStores }: RepairStatusResponse,

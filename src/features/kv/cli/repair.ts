@@ -1,13 +1,13 @@
 /** Implements `murmur repair status` and `murmur repair now`. */
-import { command, msg } from '../../../base/message.js'
-import { escapeDeep } from '../../../base/escape-text.js'
-import { callAgentWithBody } from '../../../cli/client/api.js'
-import { printLine, type CommandContext } from '../../../cli/command-context.js'
-import { formatNameList } from '../../../cli/layout/names.js'
-import { resolveTargetUrl } from '../../../cli/client/target.js'
-import type { QueryOptions } from '../../../cli/query-options.js'
-import { fetchAndPrint } from '../../../cli/queries/print-response.js'
-import { formatRepairStatus, formatStoresWithoutRepair } from './repair-layout.js'
+import { command, msg } from '../../../base/message.ts'
+import { escapeDeep } from '../../../base/escape-text.ts'
+import { callAgentWithBody } from '../../../cli/client/api.ts'
+import { printLine, type CommandContext } from '../../../cli/command-context.ts'
+import { formatNameList } from '../../../cli/layout/names.ts'
+import { resolveTargetUrl } from '../../../cli/client/target.ts'
+import type { QueryOptions } from '../../../cli/query-options.ts'
+import { fetchAndPrint } from '../../../cli/queries/print-response.ts'
+import { formatRepairStatus, formatStoresWithoutRepair } from './repair-layout.ts'
 
 export async function printRepairStatus(
   options: QueryOptions,

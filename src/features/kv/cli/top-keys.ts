@@ -1,16 +1,16 @@
 /** Implements `murmur kv top`. */
-import { escapeDeep } from '../../../base/escape-text.js'
-import type { KeyMeasure } from '../../../base/key-sample-limits.js'
-import { formatBytes, formatCount } from '../../../base/quantity.js'
-import { callAgentWithBody, RESPONSE_TIMEOUT_MS } from '../../../cli/client/api.js'
-import { resolveTargetUrl } from '../../../cli/client/target.js'
-import type { CommandContext } from '../../../cli/command-context.js'
-import { formatShare } from '../../../cli/layout/ownership.js'
-import { formatTable } from '../../../cli/layout/table.js'
-import { printResult } from '../../../cli/queries/print-response.js'
-import type { QueryOptions } from '../../../cli/query-options.js'
-import type { TopKeysResponse } from '../../../client/row-schemas.js'
-import { formatMissingAgents } from './missing-agents.js'
+import { escapeDeep } from '../../../base/escape-text.ts'
+import type { KeyMeasure } from '../../../base/key-sample-limits.ts'
+import { formatBytes, formatCount } from '../../../base/quantity.ts'
+import { callAgentWithBody, RESPONSE_TIMEOUT_MS } from '../../../cli/client/api.ts'
+import { resolveTargetUrl } from '../../../cli/client/target.ts'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import { formatShare } from '../../../cli/layout/ownership.ts'
+import { formatTable } from '../../../cli/layout/table.ts'
+import { printResult } from '../../../cli/queries/print-response.ts'
+import type { QueryOptions } from '../../../cli/query-options.ts'
+import type { TopKeysResponse } from '../../../client/row-schemas.ts'
+import { formatMissingAgents } from './missing-agents.ts'
 
 export interface TopKeysOptions extends QueryOptions {
   readonly seconds: number

@@ -1,5 +1,5 @@
 /** Estimates the recent rate of client requests, from which background work decides how far to yield. */
-import type { Millis } from '../../../base/machine.js'
+import type { Millis } from '../../../base/machine.ts'
 
 /** The rate is an average over about this long, and is 0 after this long without a request. */
 const WINDOW_MS: Millis = 500

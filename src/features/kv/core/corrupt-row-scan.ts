@@ -5,7 +5,7 @@ import {
   type Entry,
   type Span,
   type Storage,
-} from '../../../base/storage.js'
+} from '../../../base/storage.ts'
 
 /** Yields the batches of a span. Yields the error of each corrupt row, and continues after it. */
 export async function* scanPastCorruptRows(

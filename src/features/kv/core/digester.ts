@@ -5,7 +5,7 @@
  */
 import { sha256 } from '@noble/hashes/sha2.js'
 import { bytesToHex } from '@noble/hashes/utils.js'
-import type { Digest, Entry } from '../../../base/storage.js'
+import type { Digest, Entry } from '../../../base/storage.ts'
 
 /** An incremental SHA-256, such as that of `node:crypto`. */
 export interface Hash {

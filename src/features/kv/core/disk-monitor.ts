@@ -1,9 +1,9 @@
 /** Finds what keeps the local store from completing writes in time, if anything does. */
-import type { StorageError } from '../../../base/storage.js'
-import type { WorkerClock } from '../../../base/timers.js'
-import type { WriteFault } from './local-state.js'
-import { StallDetector, type WriteDelay } from './store/stall-detector.js'
-import type { VersionedStore } from './store/versioned-store.js'
+import type { StorageError } from '../../../base/storage.ts'
+import type { WorkerClock } from '../../../base/timers.ts'
+import type { WriteFault } from './local-state.ts'
+import { StallDetector, type WriteDelay } from './store/stall-detector.ts'
+import type { VersionedStore } from './store/versioned-store.ts'
 
 export interface DiskMonitorDeps {
   readonly store: VersionedStore

@@ -4,10 +4,10 @@
  * observed timestamp. A node that has observed a write therefore gives its next write a later
  * timestamp, even if the nodes' wall clocks disagree.
  */
-import { assert } from '../../../base/assert.js'
-import type { Millis } from '../../../base/machine.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { RowTimestamp } from './version.js'
+import { assert } from '../../../base/assert.ts'
+import type { Millis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { RowTimestamp } from './version.ts'
 
 /** A timestamp without its host ID. */
 export type HlcTime = Pick<RowTimestamp, 'millis' | 'counter'>

@@ -2,8 +2,8 @@
  * An in-memory store backed by a sorted array. Simulations use it for rows, and tests use it as an
  * oracle for other stores.
  */
-import { compareBytes } from '../../../base/byte-order.js'
-import { partitionPoint } from '../../../base/binary-search.js'
+import { compareBytes } from '../../../base/byte-order.ts'
+import { partitionPoint } from '../../../base/binary-search.ts'
 import {
   splitIntoScanBatches,
   type Change,
@@ -12,8 +12,8 @@ import {
   type Span,
   type Storage,
   StorageError,
-} from '../../../base/storage.js'
-import { digestEntries } from './digester.js'
+} from '../../../base/storage.ts'
+import { digestEntries } from './digester.ts'
 
 /** A `Storage` in memory, for tests and simulations. */
 export class MemoryStorage implements Storage {

@@ -9,8 +9,8 @@
  * hardly longer under a heavy load. So a pause has one price, however many timers it delays, which
  * follows from the requests that it delays. An occasional request then costs little.
  */
-import type { Millis } from '../../../base/machine.js'
-import type { WorkerClock } from '../../../base/timers.js'
+import type { Millis } from '../../../base/machine.ts'
+import type { WorkerClock } from '../../../base/timers.ts'
 
 /** A timer that fires more than this late indicates contention for the CPU. */
 const LATE_WAKEUP_MS = 5

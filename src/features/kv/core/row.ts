@@ -3,10 +3,10 @@
  * range is one span of the store, or two if it wraps. The value is an encoded version (see
  * `version.ts`); of two versions of a row, the bytewise greater is the newer.
  */
-import { compareBytes } from '../../../base/byte-order.js'
-import { readUint32 } from '../../../base/bytes.js'
-import { readUtf8, utf8Length, writeUtf8 } from '../../../base/utf8.js'
-import type { Range } from '../../../ring/range.js'
+import { compareBytes } from '../../../base/byte-order.ts'
+import { readUint32 } from '../../../base/bytes.ts'
+import { readUtf8, utf8Length, writeUtf8 } from '../../../base/utf8.ts'
+import type { Range } from '../../../ring/range.ts'
 import {
   compareTokens,
   MIN_TOKEN,
@@ -14,16 +14,16 @@ import {
   sameToken,
   tokenOf,
   type Token,
-} from '../../../ring/token.js'
-import type { RowLocation } from '../../../cluster/plan/replica-plan.js'
-import type { Entry, Span } from '../../../base/storage.js'
+} from '../../../ring/token.ts'
+import type { RowLocation } from '../../../cluster/plan/replica-plan.ts'
+import type { Entry, Span } from '../../../base/storage.ts'
 import {
   VERSION_HEADER_BYTES,
   decodeRowVersion,
   encodeRowVersion,
   type RowTimestamp,
   type Version,
-} from './version.js'
+} from './version.ts'
 
 /** The longest key that a client may use. */
 export const MAX_ROW_KEY_BYTES = 32 * 1024

@@ -2,10 +2,10 @@
  * Identifies the writes that a store accepts even when its disk is too full for rows. Without them
  * it could never free space.
  */
-import { compareBytes } from '../../../base/byte-order.js'
-import type { Change } from '../../../base/storage.js'
-import { WATERMARK_KEYS_SPAN } from './store/repair-watermarks.js'
-import { TIMESTAMP_BOUND_KEY } from './store/latest-timestamp.js'
+import { compareBytes } from '../../../base/byte-order.ts'
+import type { Change } from '../../../base/storage.ts'
+import { WATERMARK_KEYS_SPAN } from './store/repair-watermarks.ts'
+import { TIMESTAMP_BOUND_KEY } from './store/latest-timestamp.ts'
 
 /**
  * Whether the changes are only deletions, apart from the small metadata written with them: repair

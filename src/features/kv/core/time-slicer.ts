@@ -2,8 +2,8 @@
  * Runs CPU-bound background work, such as comparing rows, in short time slices. All users of a slicer
  * share its time, and while clients are being served they get most of the CPU.
  */
-import { at } from '../../../base/assert.js'
-import type { WorkerClock } from '../../../base/timers.js'
+import { at } from '../../../base/assert.ts'
+import type { WorkerClock } from '../../../base/timers.ts'
 
 /** Short enough that clients do not notice. */
 const TIME_SLICE_MS = 1

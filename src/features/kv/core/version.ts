@@ -6,12 +6,12 @@
  *
  * A version without a value is a tombstone.
  */
-import { compareBytes } from '../../../base/byte-order.js'
-import { Reader, Writer } from '../../../base/bytes.js'
-import { flag, struct, text, type Codec, type Infer } from '../../../base/codec.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { MAX_LOCK_NAME_BYTES } from '../../../locks/lock.js'
-import { hostId as hostIdCodec } from '../../../cluster/record/fields.js'
+import { compareBytes } from '../../../base/byte-order.ts'
+import { Reader, Writer } from '../../../base/bytes.ts'
+import { flag, struct, text, type Codec, type Infer } from '../../../base/codec.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { MAX_LOCK_NAME_BYTES } from '../../../locks/lock.ts'
+import { hostId as hostIdCodec } from '../../../cluster/record/fields.ts'
 
 /** Encodes a number of up to 53 bits in 7 bytes that sort numerically. */
 const sortableUint53: Codec<number> = {

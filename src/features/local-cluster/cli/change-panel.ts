@@ -1,18 +1,18 @@
 /** Shows the steps of a ring change in the live view. */
-import { escapeDeep } from '../../../base/escape-text.js'
-import { formatList } from '../../../base/format-list.js'
-import { callAgent } from '../../../cli/client/api.js'
-import type { Colours } from '../../../cli/command-context.js'
-import { CommandFailure } from '../../../cli/failure.js'
-import type { LivePanel } from '../../../cli/layout/live-view.js'
-import type { ClusterStatus } from '../../../reports/status.js'
-import { describeChange } from '../../common/cli/change-description.js'
+import { escapeDeep } from '../../../base/escape-text.ts'
+import { formatList } from '../../../base/format-list.ts'
+import { callAgent } from '../../../cli/client/api.ts'
+import type { Colours } from '../../../cli/command-context.ts'
+import { CommandFailure } from '../../../cli/failure.ts'
+import type { LivePanel } from '../../../cli/layout/live-view.ts'
+import type { ClusterStatus } from '../../../reports/status.ts'
+import { describeChange } from '../../common/cli/change-description.ts'
 import {
   isAnyNodeDown,
   type ChangeSteps,
   type StepTracker,
   type OutcomeFetcher,
-} from '../../common/cli/change-steps.js'
+} from '../../common/cli/change-steps.ts'
 
 /** How long a change that does not move keeps its priority: enough for the cleanup, and to read. */
 const READING_TIME_MS = 60_000

@@ -1,11 +1,11 @@
 /** Implements the `murmur local` commands other than `up`. */
 import { relative, resolve } from 'node:path'
 import type { Command } from 'commander'
-import { withFileLock } from '../../common/cli/file-lock.js'
-import { formatTable } from '../../../cli/layout/table.js'
-import { rejectFormerFlags } from '../../../cli/former-flags.js'
-import { wrapParagraph } from '../../../cli/terminal/clip.js'
-import { runAbortable, type CommandContext, printLine } from '../../../cli/command-context.js'
+import { withFileLock } from '../../common/cli/file-lock.ts'
+import { formatTable } from '../../../cli/layout/table.ts'
+import { rejectFormerFlags } from '../../../cli/former-flags.ts'
+import { wrapParagraph } from '../../../cli/terminal/clip.ts'
+import { runAbortable, type CommandContext, printLine } from '../../../cli/command-context.ts'
 import {
   addAgent,
   checkAgentFlags,
@@ -15,15 +15,15 @@ import {
   isActive,
   killAgent,
   setPaused,
-} from './cluster.js'
-import { listLocalAgents } from '../../../cli/client/local-agents.js'
-import { listActiveAgents, startAndRecordAgent, requireLocalState, stopAgents } from './cluster.js'
-import { discardFailedAgent } from './discard.js'
-import { formatDirFlag, getInvocationName } from './invocation.js'
-import type { LocalAgent } from '../../../cli/client/local-cluster-state.js'
-import { fetchLocalStatus, waitForOwnership } from './join-wait.js'
-import { stopAll } from './stop-all.js'
-import { waitForConvergence } from './convergence.js'
+} from './cluster.ts'
+import { listLocalAgents } from '../../../cli/client/local-agents.ts'
+import { listActiveAgents, startAndRecordAgent, requireLocalState, stopAgents } from './cluster.ts'
+import { discardFailedAgent } from './discard.ts'
+import { formatDirFlag, getInvocationName } from './invocation.ts'
+import type { LocalAgent } from '../../../cli/client/local-cluster-state.ts'
+import { fetchLocalStatus, waitForOwnership } from './join-wait.ts'
+import { stopAll } from './stop-all.ts'
+import { waitForConvergence } from './convergence.ts'
 
 export class LocalCommands {
   private readonly dir: string

@@ -1,9 +1,9 @@
 /** Undoes a `murmur local add` that has failed. */
 import { existsSync, rmSync } from 'node:fs'
-import { callAgent, parseApiUrl } from '../../../cli/client/api.js'
-import { getAgentPaths, isRunning } from '../../../cli/client/local-agents.js'
-import { writeLocalState, type LocalAgent } from '../../../cli/client/local-cluster-state.js'
-import { abortableSleep } from '../../../client/when-aborted.js'
+import { callAgent, parseApiUrl } from '../../../cli/client/api.ts'
+import { getAgentPaths, isRunning } from '../../../cli/client/local-agents.ts'
+import { writeLocalState, type LocalAgent } from '../../../cli/client/local-cluster-state.ts'
+import { abortableSleep } from '../../../client/when-aborted.ts'
 import {
   listActiveAgents,
   listRunningAgents,
@@ -11,8 +11,8 @@ import {
   requireLocalState,
   startAndRecordAgent,
   stopAgents,
-} from './cluster.js'
-import { tryFetchMoves, tryFetchStatus } from './convergence.js'
+} from './cluster.ts'
+import { tryFetchMoves, tryFetchStatus } from './convergence.ts'
 
 const POLL_MS = 100
 /** The other agents mark a stopped one down sooner than this. */

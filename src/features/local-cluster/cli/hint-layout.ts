@@ -1,5 +1,5 @@
 /** Fits suggested commands to the width of the terminal, so that each can still be pasted. */
-import { formatTable } from '../../../cli/layout/table.js'
+import { formatTable } from '../../../cli/layout/table.ts'
 
 export type Hint = readonly [args: string, purpose: string]
 

@@ -1,11 +1,11 @@
 /** What `murmur local up` suggests to try next. */
-import { splitAddress } from '../../../base/address.js'
-import { compareNatural } from '../../../base/natural-order.js'
-import { readLocalState } from '../../../cli/client/local-cluster-state.js'
-import type { ClusterStatus } from '../../../reports/status.js'
-import { formatApiFlag, listActiveAgents, listRunningAgents } from './cluster.js'
-import { layOutHints, type Hint } from './hint-layout.js'
-import { formatDirFlag, getInvocationName } from './invocation.js'
+import { splitAddress } from '../../../base/address.ts'
+import { compareNatural } from '../../../base/natural-order.ts'
+import { readLocalState } from '../../../cli/client/local-cluster-state.ts'
+import type { ClusterStatus } from '../../../reports/status.ts'
+import { formatApiFlag, listActiveAgents, listRunningAgents } from './cluster.ts'
+import { layOutHints, type Hint } from './hint-layout.ts'
+import { formatDirFlag, getInvocationName } from './invocation.ts'
 
 /** The ownership of a cluster without a ring comes from random tokens, which a bootstrap replaces. */
 export function formatProvisionalNote(status: ClusterStatus | undefined): string[] {

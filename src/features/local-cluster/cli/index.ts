@@ -3,12 +3,12 @@
  * machine. The implementations are imported lazily.
  */
 import type { Command } from 'commander'
-import type { UpOptions } from './up.js'
-import type { LocalCommands } from './commands.js'
-import type { CommandContext } from '../../../cli/command-context.js'
-import type { FeatureCommands } from '../../../cli/feature-commands.js'
-import { LOCAL_DIR } from '../../../cli/client/local-cluster-directory.js'
-import { secondsParser, integerParser } from '../../../cli/numbers.js'
+import type { UpOptions } from './up.ts'
+import type { LocalCommands } from './commands.ts'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import type { FeatureCommands } from '../../../cli/feature-commands.ts'
+import { LOCAL_DIR } from '../../../cli/client/local-cluster-directory.ts'
+import { secondsParser, integerParser } from '../../../cli/numbers.ts'
 
 /** The limit is far above what one machine runs well. It exists to reject typos such as 5000. */
 const parseAgentCount = integerParser(1, 200)
@@ -43,7 +43,7 @@ function addLocalCommand(program: Command, context: CommandContext): void {
     .addHelpText('after', NOTES)
   defineUpCommand(local, context, program)
   const load = async ({ dir }: LocalOptions): Promise<LocalCommands> => {
-    const { LocalCommands } = await import('./commands.js')
+    const { LocalCommands } = await import('./commands.ts')
     return new LocalCommands(dir, context, program)
   }
   addSubcommand(local, 'down', 'stop all agents and keep their data').action(
@@ -95,7 +95,7 @@ function defineUpCommand(local: Command, context: CommandContext, program: Comma
     .usage('[options] [-- AGENT-FLAGS]')
     .addHelpText('after', UP_EXAMPLES)
     .action(async (flags: string[], options: LocalOptions & UpOptions) => {
-      const { LocalUp } = await import('./up.js')
+      const { LocalUp } = await import('./up.ts')
       await new LocalUp(options.dir, context, program).run(options, flags)
     })
 }

@@ -1,11 +1,11 @@
 /** Follows the events of a joining agent, for `murmur local add`. */
 import * as v from 'valibot'
-import { parseApiUrl } from '../../../cli/client/api.js'
-import { followAgent } from '../../../cli/client/follow.js'
-import type { LocalAgent } from '../../../cli/client/local-cluster-state.js'
-import { parseDisplayEvent } from '../../../cli/layout/event-text.js'
-import { buildHttpRequest } from '../../../client/route-types.js'
-import { steps } from '../../../client/common-schemas.js'
+import { parseApiUrl } from '../../../cli/client/api.ts'
+import { followAgent } from '../../../cli/client/follow.ts'
+import type { LocalAgent } from '../../../cli/client/local-cluster-state.ts'
+import { parseDisplayEvent } from '../../../cli/layout/event-text.ts'
+import { buildHttpRequest } from '../../../client/route-types.ts'
+import { steps } from '../../../client/common-schemas.ts'
 
 const joinEventSchema = v.variant('event', [
   v.object({ event: v.literal('ring.refused'), reason: v.string(), steps }),

@@ -1,12 +1,12 @@
 /** Formats the progress and the result of `murmur local add`. */
-import { formatBytes } from '../../../base/quantity.js'
+import { formatBytes } from '../../../base/quantity.ts'
 import {
   formatProgressBar,
   listOwnershipRows,
   OWNERSHIP_HEADINGS,
-} from '../../../cli/layout/range-movement.js'
-import { formatTable } from '../../../cli/layout/table.js'
-import type { ClusterStatus } from '../../../reports/status.js'
+} from '../../../cli/layout/range-movement.ts'
+import { formatTable } from '../../../cli/layout/table.ts'
+import type { ClusterStatus } from '../../../reports/status.ts'
 
 /** The bytes of rows that the new node has received from one node. */
 export interface ReceivedBytes {

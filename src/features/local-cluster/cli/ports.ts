@@ -4,7 +4,7 @@
  * 7981. The two ports are 34 apart, so a new block of 68 ports begins after every 34 agents.
  */
 import { once } from 'node:events'
-import { bindSockets } from '../../../agent/net/sockets.js'
+import { bindSockets } from '../../../agent/net/sockets.ts'
 
 const AGENTS_PER_BLOCK = 34
 const HOST = '127.0.0.1'

@@ -3,14 +3,14 @@
  * has data to stream.
  */
 import { randomBytes } from 'node:crypto'
-import { callAgent, parseApiUrl } from '../../../cli/client/api.js'
-import { writeLocalState, type LocalAgent } from '../../../cli/client/local-cluster-state.js'
-import { CommandFailure } from '../../../cli/failure.js'
-import { formatBytes } from '../../../base/quantity.js'
-import { listDataDatacenters } from '../../../client/replication-factors.js'
-import { abortableSleep } from '../../../client/when-aborted.js'
-import { withFileLock } from '../../common/cli/file-lock.js'
-import { requireLocalState } from './cluster.js'
+import { callAgent, parseApiUrl } from '../../../cli/client/api.ts'
+import { writeLocalState, type LocalAgent } from '../../../cli/client/local-cluster-state.ts'
+import { CommandFailure } from '../../../cli/failure.ts'
+import { formatBytes } from '../../../base/quantity.ts'
+import { listDataDatacenters } from '../../../client/replication-factors.ts'
+import { abortableSleep } from '../../../client/when-aborted.ts'
+import { withFileLock } from '../../common/cli/file-lock.ts'
+import { requireLocalState } from './cluster.ts'
 
 const KEYSPACE = 'sample'
 const MAX_REPLICAS = 3

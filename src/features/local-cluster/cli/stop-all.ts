@@ -1,7 +1,7 @@
 import { relative } from 'node:path'
-import { withFileLock } from '../../common/cli/file-lock.js'
-import { formatNameList } from '../../../cli/layout/names.js'
-import { listRunningAgents, stopAgents } from './cluster.js'
+import { withFileLock } from '../../common/cli/file-lock.ts'
+import { formatNameList } from '../../../cli/layout/names.ts'
+import { listRunningAgents, stopAgents } from './cluster.ts'
 
 /**
  * Stops all running agents, after waiting for concurrent commands to finish starting theirs.

@@ -4,56 +4,56 @@
  */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import { errorMessage } from '../../../base/error-details.js'
-import type { MessageStyle } from '../../../base/message.js'
-import type { ClusterStatus } from '../../../reports/status.js'
-import { withFileLock } from '../../common/cli/file-lock.js'
-import { parseApiUrl } from '../../../cli/client/api.js'
-import { rejectFormerFlags } from '../../../cli/former-flags.js'
-import { createCommandStyle, renderEventAdvice } from '../../../cli/client/command-style.js'
-import { ensureKeyring } from '../../security/cli/keyring-commands.js'
-import { formatEventLine } from '../../../cli/layout/event.js'
-import { renderLiveView } from '../../../cli/layout/live-view.js'
-import { formatStatusForOutput } from '../../../cli/layout/fitted-status.js'
+import { errorMessage } from '../../../base/error-details.ts'
+import type { MessageStyle } from '../../../base/message.ts'
+import type { ClusterStatus } from '../../../reports/status.ts'
+import { withFileLock } from '../../common/cli/file-lock.ts'
+import { parseApiUrl } from '../../../cli/client/api.ts'
+import { rejectFormerFlags } from '../../../cli/former-flags.ts'
+import { createCommandStyle, renderEventAdvice } from '../../../cli/client/command-style.ts'
+import { ensureKeyring } from '../../security/cli/keyring-commands.ts'
+import { formatEventLine } from '../../../cli/layout/event.ts'
+import { renderLiveView } from '../../../cli/layout/live-view.ts'
+import { formatStatusForOutput } from '../../../cli/layout/fitted-status.ts'
 import {
   createColours,
   type Colours,
   type CommandContext,
   printLine,
-} from '../../../cli/command-context.js'
-import { Screen } from '../../../cli/terminal/screen.js'
+} from '../../../cli/command-context.ts'
+import { Screen } from '../../../cli/terminal/screen.ts'
 import {
   watchCluster,
   type WatchedCluster,
   type WatchOptions,
   UNKNOWN_CLUSTER,
-} from '../../../cli/layout/cluster-watcher.js'
+} from '../../../cli/layout/cluster-watcher.ts'
 import {
   checkAgentFlags,
   findRequiredApi,
   listActiveAgents,
   listRunningAgents,
   startCluster,
-} from './cluster.js'
-import { formatHints, formatProvisionalNote } from './hints.js'
-import { formatDirFlag, getInvocationName } from './invocation.js'
-import { createChangePanel, trackChanges } from './change-panel.js'
-import { StepTracker } from '../../common/cli/change-steps.js'
-import { overrideFlags, terminateAgent } from './process.js'
+} from './cluster.ts'
+import { formatHints, formatProvisionalNote } from './hints.ts'
+import { formatDirFlag, getInvocationName } from './invocation.ts'
+import { createChangePanel, trackChanges } from './change-panel.ts'
+import { StepTracker } from '../../common/cli/change-steps.ts'
+import { overrideFlags, terminateAgent } from './process.ts'
 import {
   readLocalState,
   type LocalAgent,
   type LocalState,
-} from '../../../cli/client/local-cluster-state.js'
+} from '../../../cli/client/local-cluster-state.ts'
 import {
   bootstrapIfNeeded,
   tryFetchStatus,
   waitForClusterStart,
   waitForStableCluster,
-} from './convergence.js'
-import { SAMPLE_DESCRIPTION, writeSampleData } from './sample-data.js'
-import { stopAll } from './stop-all.js'
-import { abortableSleep } from '../../../client/when-aborted.js'
+} from './convergence.ts'
+import { SAMPLE_DESCRIPTION, writeSampleData } from './sample-data.ts'
+import { stopAll } from './stop-all.ts'
+import { abortableSleep } from '../../../client/when-aborted.ts'
 
 export interface UpOptions {
   readonly nodes?: number

@@ -2,19 +2,19 @@
  * Keeps new fencing tokens above a lost cluster's: a snapshot records the highest token, and a
  * restore calls `POST /v1/fencing-floor`.
  */
-import { rejectChange } from '../../../agent/api/change-input.js'
-import { errorResponse } from '../../../agent/api/error-response.js'
-import { HttpResponse } from '../../../agent/api/http-response.js'
-import type { Handlers, RouteRequest } from '../../../agent/api/route-handler.js'
-import type { ApiSources } from '../../../agent/api/sources.js'
-import { monotonic } from '../../../agent/system/clock.js'
-import type { Millis } from '../../../base/machine.js'
-import { toSentence } from '../../../base/sentence.js'
-import { toBallotTime, toClockBallot } from '../../../locks/clock-ballot.js'
-import { HIGHEST_BALLOT_NAME } from '../../../locks/lock.js'
-import { createNoResponseError, type LockRingView } from './lock-error.js'
-import { toLockErrorResponse } from './lock-routes.js'
-import type { AgentLocks } from './locks.js'
+import { rejectChange } from '../../../agent/api/change-input.ts'
+import { errorResponse } from '../../../agent/api/error-response.ts'
+import { HttpResponse } from '../../../agent/api/http-response.ts'
+import type { Handlers, RouteRequest } from '../../../agent/api/route-handler.ts'
+import type { ApiSources } from '../../../agent/api/sources.ts'
+import { monotonic } from '../../../agent/system/clock.ts'
+import type { Millis } from '../../../base/machine.ts'
+import { toSentence } from '../../../base/sentence.ts'
+import { toBallotTime, toClockBallot } from '../../../locks/clock-ballot.ts'
+import { HIGHEST_BALLOT_NAME } from '../../../locks/lock.ts'
+import { createNoResponseError, type LockRingView } from './lock-error.ts'
+import { toLockErrorResponse } from './lock-routes.ts'
+import type { AgentLocks } from './locks.ts'
 
 /** Longer than the grace period of a new ephemeral ring, and shorter than the API's idle timeout. */
 const FLOOR_TIMEOUT_MS: Millis = 45_000

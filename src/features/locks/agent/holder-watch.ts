@@ -5,19 +5,19 @@
  * The host of a paused client acknowledges until its buffer is full, and then responds to the
  * probes of its zero window, so that client keeps its locks.
  */
-import type { Log } from '../../../agent/events/log.js'
-import type { readSocketTable } from '../../../agent/net/proc-net.js'
-import type { Scope } from '../../../agent/system/scope.js'
-import { isLoopback } from '../../../base/address.js'
-import type { Millis } from '../../../base/machine.js'
-import { msg, setting, type MessageText } from '../../../base/message.js'
+import type { Log } from '../../../agent/events/log.ts'
+import type { readSocketTable } from '../../../agent/net/proc-net.ts'
+import type { Scope } from '../../../agent/system/scope.ts'
+import { isLoopback } from '../../../base/address.ts'
+import type { Millis } from '../../../base/machine.ts'
+import { msg, setting, type MessageText } from '../../../base/message.ts'
 import {
   identifyConnection,
   readRetransmissions,
   type TcpConnection,
   type Retransmissions,
   type SocketEndpoints,
-} from './retransmissions.js'
+} from './retransmissions.ts'
 
 const POLL_INTERVAL_MS: Millis = 1000
 /** A single read can miss a row, because the kernel changes the table meanwhile. */

@@ -1,12 +1,12 @@
 /** Leader election: acquires a lock repeatedly, and runs a function while holding it. */
-import type { Millis } from '../../../base/machine.js'
-import { onAbort } from '../../../client/when-aborted.js'
-import { WORK_STOP_MS } from '../../../cluster/lock-durations.js'
-import { deferred, sleepUnlessAborted } from '../../../agent/system/deferred.js'
-import { NO_WAIT } from '../../../agent/system/scope.js'
-import { LockError } from './lock-error.js'
-import type { LockOptions, AgentLocks, LockHost } from './locks.js'
-import type { Lock } from './lock-handle.js'
+import type { Millis } from '../../../base/machine.ts'
+import { onAbort } from '../../../client/when-aborted.ts'
+import { WORK_STOP_MS } from '../../../cluster/lock-durations.ts'
+import { deferred, sleepUnlessAborted } from '../../../agent/system/deferred.ts'
+import { NO_WAIT } from '../../../agent/system/scope.ts'
+import { LockError } from './lock-error.ts'
+import type { LockOptions, AgentLocks, LockHost } from './locks.ts'
+import type { Lock } from './lock-handle.ts'
 
 /** One term of a leader: its fencing token, and the signal that ends it. */
 export type Leadership = Pick<Lock, 'token' | 'signal'>

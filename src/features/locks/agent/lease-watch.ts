@@ -2,8 +2,8 @@
  * Makes the node notice promptly that its lease ran out while the host was suspended. The node's
  * own timer stood still meanwhile, and may have most of a probe interval left to run.
  */
-import type { Millis } from '../../../base/machine.js'
-import type { AgentLocks } from './locks.js'
+import type { Millis } from '../../../base/machine.ts'
+import type { AgentLocks } from './locks.ts'
 
 const CHECK_INTERVAL_MS: Millis = 100
 

@@ -6,13 +6,13 @@
  * Heartbeats are therefore sent only while this agent's lease has at least one second left. A client
  * with a direct connection may rely on the whole lease instead (`client/lock-deadline.ts`).
  */
-import type { Millis } from '../../../base/machine.js'
-import { CLIENT_STOP_MS, CLIENT_HEARTBEAT_TIMEOUT_MS } from '../../../locks/timing.js'
-import { readHostClock, type HeartbeatTimes } from '../../../client/lock-deadline.js'
-import { monotonic } from '../../../agent/system/clock.js'
-import { LockError } from './lock-error.js'
-import type { LockOptions, AgentLocks } from './locks.js'
-import type { Lock } from './lock-handle.js'
+import type { Millis } from '../../../base/machine.ts'
+import { CLIENT_STOP_MS, CLIENT_HEARTBEAT_TIMEOUT_MS } from '../../../locks/timing.ts'
+import { readHostClock, type HeartbeatTimes } from '../../../client/lock-deadline.ts'
+import { monotonic } from '../../../agent/system/clock.ts'
+import { LockError } from './lock-error.ts'
+import type { LockOptions, AgentLocks } from './locks.ts'
+import type { Lock } from './lock-handle.ts'
 
 /** How often to check whether a nearly expired lease has been renewed. */
 const LEASE_POLL_INTERVAL_MS: Millis = 5

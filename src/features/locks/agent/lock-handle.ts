@@ -1,9 +1,9 @@
 /** A granted lock, as the application sees it: its fencing token, abort signal and release. */
-import type { Millis } from '../../../base/machine.js'
-import { withTimeout, type ServiceClock } from '../../../base/timers.js'
-import { WORK_STOP_MS } from '../../../cluster/lock-durations.js'
-import { deferred } from '../../../agent/system/deferred.js'
-import { LockError } from './lock-error.js'
+import type { Millis } from '../../../base/machine.ts'
+import { withTimeout, type ServiceClock } from '../../../base/timers.ts'
+import { WORK_STOP_MS } from '../../../cluster/lock-durations.ts'
+import { deferred } from '../../../agent/system/deferred.ts'
+import { LockError } from './lock-error.ts'
 
 /**
  * A lock that this application holds until it releases the lock or `signal` aborts.

@@ -3,30 +3,30 @@
  * of one lock.
  */
 import type { ServerResponse } from 'node:http'
-import { formatIsoTime } from '../../../agent/events/iso-time.js'
-import { findMatchingNodes } from '../../../gossip/member-status.js'
-import type { Millis } from '../../../base/machine.js'
-import type { DeepReadonly, KnownFields } from '../../../client/response-types.js'
-import type { HeldLockEntry, LockPage } from '../../../client/lock-schemas.js'
-import type { ListedLock, VoterLockReport } from '../../../locks/lock-event.js'
-import type { LockValue } from '../../../locks/lock.js'
-import { getNodeName, type RingRecord } from '../../../cluster/record/record.js'
-import { describeHolder, LockError, createNoResponseError } from './lock-error.js'
-import type { AgentLocks } from './locks.js'
-import { HttpResponse, ALREADY_SENT } from '../../../agent/api/http-response.js'
-import { listKnownNodes, selectOnlyMatch } from '../../../agent/api/resolve-node.js'
-import type { ApiSources } from '../../../agent/api/sources.js'
-import type { Handlers } from '../../../agent/api/route-handler.js'
-import { HEARTBEAT_INTERVAL_MS, StreamSet } from '../../../agent/api/stream-set.js'
+import { formatIsoTime } from '../../../agent/events/iso-time.ts'
+import { findMatchingNodes } from '../../../gossip/member-status.ts'
+import type { Millis } from '../../../base/machine.ts'
+import type { DeepReadonly, KnownFields } from '../../../client/response-types.ts'
+import type { HeldLockEntry, LockPage } from '../../../client/lock-schemas.ts'
+import type { ListedLock, VoterLockReport } from '../../../locks/lock-event.ts'
+import type { LockValue } from '../../../locks/lock.ts'
+import { getNodeName, type RingRecord } from '../../../cluster/record/record.ts'
+import { describeHolder, LockError, createNoResponseError } from './lock-error.ts'
+import type { AgentLocks } from './locks.ts'
+import { HttpResponse, ALREADY_SENT } from '../../../agent/api/http-response.ts'
+import { listKnownNodes, selectOnlyMatch } from '../../../agent/api/resolve-node.ts'
+import type { ApiSources } from '../../../agent/api/sources.ts'
+import type { Handlers } from '../../../agent/api/route-handler.ts'
+import { HEARTBEAT_INTERVAL_MS, StreamSet } from '../../../agent/api/stream-set.ts'
 import {
   toHolderJson,
   formatJsonLine,
   NDJSON_FORMAT,
   rejectInvalidLockName,
   toLockErrorResponse,
-} from './lock-routes.js'
-import { errorResponse } from '../../../agent/api/error-response.js'
-import { NO_WAIT, type Scope } from '../../../agent/system/scope.js'
+} from './lock-routes.ts'
+import { errorResponse } from '../../../agent/api/error-response.ts'
+import { NO_WAIT, type Scope } from '../../../agent/system/scope.ts'
 
 // ---- Routes ----
 

@@ -3,25 +3,25 @@
  * API clients. The node's proposer (`locks/proposer.ts`) decides who holds a lock. Each
  * call of `lock` corresponds to one request there, until the lock is released or lost.
  */
-import type { Millis } from '../../../base/machine.js'
-import { describeValue } from '../../../base/describe-value.js'
-import { withTimeout } from '../../../base/timers.js'
-import { utf8Length } from '../../../base/utf8.js'
-import type { AcquireRequest, LockCommand, LockEvent } from '../../../locks/lock-event.js'
-import { MAX_LOCK_NOTE_BYTES, findLockNameProblem } from '../../../locks/lock.js'
-import { WORK_STOP_MS } from '../../../cluster/lock-durations.js'
-import { onAbort } from '../../../client/when-aborted.js'
-import { callListenerSafely } from '../../../agent/events/journal.js'
-import { deferred, type Deferred } from '../../../agent/system/deferred.js'
+import type { Millis } from '../../../base/machine.ts'
+import { describeValue } from '../../../base/describe-value.ts'
+import { withTimeout } from '../../../base/timers.ts'
+import { utf8Length } from '../../../base/utf8.ts'
+import type { AcquireRequest, LockCommand, LockEvent } from '../../../locks/lock-event.ts'
+import { MAX_LOCK_NOTE_BYTES, findLockNameProblem } from '../../../locks/lock.ts'
+import { WORK_STOP_MS } from '../../../cluster/lock-durations.ts'
+import { onAbort } from '../../../client/when-aborted.ts'
+import { callListenerSafely } from '../../../agent/events/journal.ts'
+import { deferred, type Deferred } from '../../../agent/system/deferred.ts'
 import {
   LockError,
   createLostLockError,
   createWaitingError,
   type LockRingView,
   type LockEventByKind,
-} from './lock-error.js'
-import type { Scope, Timer } from '../../../agent/system/scope.js'
-import { LockHandle, RELEASE_TIMEOUT_MS, type GrantedLock, type LeaseView } from './lock-handle.js'
+} from './lock-error.ts'
+import type { Scope, Timer } from '../../../agent/system/scope.ts'
+import { LockHandle, RELEASE_TIMEOUT_MS, type GrantedLock, type LeaseView } from './lock-handle.ts'
 
 /**
  * With the longest names and notes, this many requests fill half of the size limit for one step of

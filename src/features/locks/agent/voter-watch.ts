@@ -3,14 +3,14 @@
  * voter, and nothing fails until another one restarts. An application may have no API through which
  * the doctor could report that.
  */
-import type { Configuration } from '../../../agent/configuration/configuration.js'
-import { describeLaterDirectory } from '../../../agent/joining/local-directories.js'
-import type { Scope, Timer } from '../../../agent/system/scope.js'
-import { formatList } from '../../../base/format-list.js'
-import type { Millis } from '../../../base/machine.js'
-import { command, msg, type MessageText } from '../../../base/message.js'
-import { getNodeName, majority } from '../../../cluster/record/record.js'
-import type { Node } from '../../../node/node.js'
+import type { Configuration } from '../../../agent/configuration/configuration.ts'
+import { describeLaterDirectory } from '../../../agent/joining/local-directories.ts'
+import type { Scope, Timer } from '../../../agent/system/scope.ts'
+import { formatList } from '../../../base/format-list.ts'
+import type { Millis } from '../../../base/machine.ts'
+import { command, msg, type MessageText } from '../../../base/message.ts'
+import { getNodeName, majority } from '../../../cluster/record/record.ts'
+import type { Node } from '../../../node/node.ts'
 
 /** Longer than a restart, and than the ring waits before it gives a vote to another member. */
 export const NO_SPARE_WARNING_DELAY_MS: Millis = 120_000

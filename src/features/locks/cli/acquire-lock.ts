@@ -1,16 +1,16 @@
 /** Acquires a lock from the local agent for a command, and reports why the command waits. */
 import type { Socket } from 'node:net'
-import { apiToken } from '../../../agent/api/api-headers.js'
-import { escapeDeep } from '../../../base/escape-text.js'
-import { AgentPool } from '../../../client/agent-pool.js'
-import { requestLock, type HeldLock, type LockRequestHooks } from '../../../client/held-lock.js'
-import { toCommandFailure } from '../../../cli/client/api.js'
-import { abortableSleep } from '../../../client/when-aborted.js'
-import { createDedicatedConnection } from './dedicated-connection.js'
-import { CommandFailure, usageError } from '../../../cli/failure.js'
-import type { LockWaitReason } from '../../../client/lock-schemas.js'
-import { formatLockWait } from './locks-layout.js'
-import { EXIT_NOT_ACQUIRED, EXIT_LOCK_FAILURE } from './exit-codes.js'
+import { apiToken } from '../../../agent/api/api-headers.ts'
+import { escapeDeep } from '../../../base/escape-text.ts'
+import { AgentPool } from '../../../client/agent-pool.ts'
+import { requestLock, type HeldLock, type LockRequestHooks } from '../../../client/held-lock.ts'
+import { toCommandFailure } from '../../../cli/client/api.ts'
+import { abortableSleep } from '../../../client/when-aborted.ts'
+import { createDedicatedConnection } from './dedicated-connection.ts'
+import { CommandFailure, usageError } from '../../../cli/failure.ts'
+import type { LockWaitReason } from '../../../client/lock-schemas.ts'
+import { formatLockWait } from './locks-layout.ts'
+import { EXIT_NOT_ACQUIRED, EXIT_LOCK_FAILURE } from './exit-codes.ts'
 
 /**
  * After this long without a reply from the voters, the user is told that a quorum is missing. The

@@ -7,12 +7,12 @@ import { accessSync, constants as fileModes, existsSync } from 'node:fs'
 import type { Socket } from 'node:net'
 import { constants } from 'node:os'
 import { resolve } from 'node:path'
-import { errorCodes, errorMessage } from '../../../base/error-details.js'
-import type { CommandContext } from '../../../cli/command-context.js'
-import { CommandFailure } from '../../../cli/failure.js'
-import { terminateProcessTree, trySignal, signalProcessTree } from './process-tree.js'
-import { startWatchdog, withConnection } from './watchdog.js'
-import { EXIT_LOCK_FAILURE, EXIT_NOT_EXECUTABLE, EXIT_NOT_FOUND } from './exit-codes.js'
+import { errorCodes, errorMessage } from '../../../base/error-details.ts'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import { CommandFailure } from '../../../cli/failure.ts'
+import { terminateProcessTree, trySignal, signalProcessTree } from './process-tree.ts'
+import { startWatchdog, withConnection } from './watchdog.ts'
+import { EXIT_LOCK_FAILURE, EXIT_NOT_EXECUTABLE, EXIT_NOT_FOUND } from './exit-codes.ts'
 
 /** Shells report a command killed by a signal as this value plus the signal number. */
 export const EXIT_SIGNAL_BASE = 128

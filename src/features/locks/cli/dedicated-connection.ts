@@ -9,9 +9,9 @@ import { Agent, request as secureRequest } from 'node:https'
 import { connect, isIP, type Socket } from 'node:net'
 import { connect as secure } from 'node:tls'
 import { urlToHttpOptions } from 'node:url'
-import { parseSocketPath } from '../../../client/address.js'
-import type { HttpTransport } from '../../../client/request.js'
-import { sendNodeRequest, toFetchResponse } from '../../../client/socket.js'
+import { parseSocketPath } from '../../../client/address.ts'
+import type { HttpTransport } from '../../../client/request.ts'
+import { sendNodeRequest, toFetchResponse } from '../../../client/socket.ts'
 
 const HTTPS_PORT = 443
 

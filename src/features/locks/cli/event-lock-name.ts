@@ -1,6 +1,6 @@
 /** Names the lock for which the hosts of `murmur on --once` compete when an event arrives. */
 import { createHash } from 'node:crypto'
-import type { DisplayEvent } from '../../../cli/layout/event-text.js'
+import type { DisplayEvent } from '../../../cli/layout/event-text.ts'
 
 /**
  * Builds a lock name that is the same on all hosts that receive the same event and run the same

@@ -3,13 +3,13 @@
  * lazily.
  */
 import { Option, type Command } from 'commander'
-import type { CommandContext } from '../../../cli/command-context.js'
-import type { LockListOptions } from './list.js'
-import type { LockFlags } from './lock.js'
-import type { OnOptions } from './on.js'
-import { apiOption, jsonOption } from '../../../cli/query-options.js'
-import { secondsParser, integerParser } from '../../../cli/numbers.js'
-import { LOCK_EXIT_CODES } from './exit-codes.js'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import type { LockListOptions } from './list.ts'
+import type { LockFlags } from './lock.ts'
+import type { OnOptions } from './on.ts'
+import { apiOption, jsonOption } from '../../../cli/query-options.ts'
+import { secondsParser, integerParser } from '../../../cli/numbers.ts'
+import { LOCK_EXIT_CODES } from './exit-codes.ts'
 
 export function addLockCommands(program: Command, context: CommandContext): void {
   defineLockCommand(program, context)
@@ -69,7 +69,7 @@ function defineLockCommand(program: Command, context: CommandContext): void {
     )
     .addHelpText('after', LOCK_NOTES)
     .action(async (name: string, command: string[], options: LockFlags) => {
-      const { runLockCommand } = await import('./lock.js')
+      const { runLockCommand } = await import('./lock.ts')
       await runLockCommand(name, command, options, context)
     })
 }
@@ -93,7 +93,7 @@ function defineLocksCommand(program: Command, context: CommandContext): void {
     .addOption(jsonOption())
     .addHelpText('after', LOCKS_NOTES)
     .action(async (options: LockListOptions) => {
-      const { listLocks } = await import('./list.js')
+      const { listLocks } = await import('./list.ts')
       await listLocks(options, context)
     })
 }
@@ -124,7 +124,7 @@ function defineOnCommand(program: Command, context: CommandContext): void {
     .option('--once', 'run it on only one of the agents that have the same handler')
     .addHelpText('after', ON_NOTES)
     .action(async (event: string, command: string[], options: OnOptions) => {
-      const { runOnEvents } = await import('./on.js')
+      const { runOnEvents } = await import('./on.ts')
       await runOnEvents(event, command, options, context)
     })
 }

@@ -5,15 +5,15 @@
  * lock until it exits, or is terminated when the lock is lost (`watchdog.ts`).
  */
 import { constants } from 'node:os'
-import { errorMessage } from '../../../base/error-details.js'
-import { escapeText } from '../../../base/escape-text.js'
-import { abortableSleep } from '../../../client/when-aborted.js'
-import type { CommandContext } from '../../../cli/command-context.js'
-import { CommandFailure, EXIT_FAILURE } from '../../../cli/failure.js'
-import { resolveTargetUrl } from '../../../cli/client/target.js'
-import { JobProcess, EXIT_SIGNAL_BASE, type Job } from './child.js'
-import { EXIT_LOCK_FAILURE } from './exit-codes.js'
-import { acquireAgentLock, type AgentLock } from './acquire-lock.js'
+import { errorMessage } from '../../../base/error-details.ts'
+import { escapeText } from '../../../base/escape-text.ts'
+import { abortableSleep } from '../../../client/when-aborted.ts'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import { CommandFailure, EXIT_FAILURE } from '../../../cli/failure.ts'
+import { resolveTargetUrl } from '../../../cli/client/target.ts'
+import { JobProcess, EXIT_SIGNAL_BASE, type Job } from './child.ts'
+import { EXIT_LOCK_FAILURE } from './exit-codes.ts'
+import { acquireAgentLock, type AgentLock } from './acquire-lock.ts'
 
 export interface LockFlags {
   readonly api?: string

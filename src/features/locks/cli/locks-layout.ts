@@ -7,16 +7,16 @@ import type {
   LockChange,
   LockWaitReason,
   LockReportResponse,
-} from '../../../client/lock-schemas.js'
-import type { Colours } from '../../../cli/command-context.js'
-import { formatNameList } from '../../../cli/layout/names.js'
-import { formatTable } from '../../../cli/layout/table.js'
+} from '../../../client/lock-schemas.ts'
+import type { Colours } from '../../../cli/command-context.ts'
+import { formatNameList } from '../../../cli/layout/names.ts'
+import { formatTable } from '../../../cli/layout/table.ts'
 import {
   formatAge,
   formatClockTime,
   formatDateTime,
   formatElapsed,
-} from '../../../cli/layout/time.js'
+} from '../../../cli/layout/time.ts'
 
 export function formatLockTable(locks: readonly HeldLockEntry[], now: number): string[] {
   if (locks.length === 0) return ['No locks are held.']

@@ -4,26 +4,26 @@
  * With `--once` only one host runs it. Every `murmur on` that receives the event requests the same
  * lock. The winner runs the command, then holds the lock for longer than the others wait.
  */
-import { renderMessage } from '../../../base/message.js'
-import { errorMessage } from '../../../base/error-details.js'
-import { escapeText } from '../../../base/escape-text.js'
-import type { StreamedEvent } from '../../../client/event-parser.js'
-import { followUntilStopped, MISSED_EVENTS_WARNING } from '../../../cli/client/follow.js'
-import { abortableSleep } from '../../../client/when-aborted.js'
-import { type CommandContext, printLine } from '../../../cli/command-context.js'
-import { CommandFailure } from '../../../cli/failure.js'
+import { renderMessage } from '../../../base/message.ts'
+import { errorMessage } from '../../../base/error-details.ts'
+import { escapeText } from '../../../base/escape-text.ts'
+import type { StreamedEvent } from '../../../client/event-parser.ts'
+import { followUntilStopped, MISSED_EVENTS_WARNING } from '../../../cli/client/follow.ts'
+import { abortableSleep } from '../../../client/when-aborted.ts'
+import { type CommandContext, printLine } from '../../../cli/command-context.ts'
+import { CommandFailure } from '../../../cli/failure.ts'
 import {
   formatEventSummary,
   parseDisplayEvent,
   type DisplayEvent,
-} from '../../../cli/layout/event-text.js'
-import { formatElapsed } from '../../../cli/layout/time.js'
-import { resolveTargetUrl } from '../../../cli/client/target.js'
-import { checkExecutable, JobProcess, type Job } from './child.js'
-import { matchesKnownEvent, suggestEventName } from '../../../agent/events/event-names.js'
-import { acquireAgentLock, type AgentLock } from './acquire-lock.js'
-import { createDefaultNote, runWhileHeld } from './lock.js'
-import { buildLockName } from './event-lock-name.js'
+} from '../../../cli/layout/event-text.ts'
+import { formatElapsed } from '../../../cli/layout/time.ts'
+import { resolveTargetUrl } from '../../../cli/client/target.ts'
+import { checkExecutable, JobProcess, type Job } from './child.ts'
+import { matchesKnownEvent, suggestEventName } from '../../../agent/events/event-names.ts'
+import { acquireAgentLock, type AgentLock } from './acquire-lock.ts'
+import { createDefaultNote, runWhileHeld } from './lock.ts'
+import { buildLockName } from './event-lock-name.ts'
 
 export interface OnOptions {
   readonly api?: string

@@ -1,8 +1,8 @@
 /** Terminates the process tree of a command that is about to lose its lock. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { readProcStat } from '../../../agent/system/proc-stat.js'
-import { WORK_STOP_MS } from '../../../cluster/lock-durations.js'
+import { readProcStat } from '../../../agent/system/proc-stat.ts'
+import { WORK_STOP_MS } from '../../../cluster/lock-durations.ts'
 
 /** Time reserved for the agent's notification to arrive and for SIGKILL to take effect. */
 const DELIVERY_MARGIN_MS = 200

@@ -8,10 +8,10 @@
  * command's PID, or its negated process group ID.
  */
 import { Socket } from 'node:net'
-import { HEARTBEAT_TIMEOUT_MS, readHostClock } from '../../../client/lock-deadline.js'
-import { readProcStat } from '../../../agent/system/proc-stat.js'
-import { terminateProcessTree, trySignal } from './process-tree.js'
-import { LOCK_CONNECTION_FD } from './watchdog.js'
+import { HEARTBEAT_TIMEOUT_MS, readHostClock } from '../../../client/lock-deadline.ts'
+import { readProcStat } from '../../../agent/system/proc-stat.ts'
+import { terminateProcessTree, trySignal } from './process-tree.ts'
+import { LOCK_CONNECTION_FD } from './watchdog.ts'
 
 const target = Number(process.argv.at(-1))
 const isDirect = process.argv[2] === 'direct'

@@ -2,14 +2,14 @@
  * `GET /v1/sd`: the metrics endpoints of all agents, in the format of Prometheus `http_sd`. Agents
  * that are down stay listed, so that Prometheus reports them through `up`.
  */
-import { SCHEME_METADATA_KEY } from '../../../base/metadata-keys.js'
-import { isLoopback, isSameHost, splitAddress } from '../../../base/address.js'
-import { assertDefined } from '../../../base/assert.js'
-import { findBuild } from '../../../reports/build-info.js'
-import { describeCluster } from '../../../reports/cluster-description.js'
-import type { RingView } from '../../../reports/ring-view.js'
-import type { GossipView, MemberView } from '../../../gossip/view.js'
-import { getMemberApiAddress } from '../../../agent/api/api-metadata.js'
+import { SCHEME_METADATA_KEY } from '../../../base/metadata-keys.ts'
+import { isLoopback, isSameHost, splitAddress } from '../../../base/address.ts'
+import { assertDefined } from '../../../base/assert.ts'
+import { findBuild } from '../../../reports/build-info.ts'
+import { describeCluster } from '../../../reports/cluster-description.ts'
+import type { RingView } from '../../../reports/ring-view.ts'
+import type { GossipView, MemberView } from '../../../gossip/view.ts'
+import { getMemberApiAddress } from '../../../agent/api/api-metadata.ts'
 
 /** An `http_sd` target group with a single agent. */
 interface ScrapeTarget {

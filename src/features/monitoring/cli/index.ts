@@ -1,8 +1,8 @@
 /** Declares `murmur top`. */
 import type { Command } from 'commander'
-import type { CommandContext } from '../../../cli/command-context.js'
-import type { FeatureCommands } from '../../../cli/feature-commands.js'
-import { defineQueryCommand, type QueryOptions } from '../../../cli/query-options.js'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import type { FeatureCommands } from '../../../cli/feature-commands.ts'
+import { defineQueryCommand, type QueryOptions } from '../../../cli/query-options.ts'
 
 export const commands: FeatureCommands = { groups: { 'Inspect and operate': [addTopCommand] } }
 
@@ -10,7 +10,7 @@ function addTopCommand(program: Command, context: CommandContext): void {
   defineQueryCommand(program, 'top', 'show a live view of problems, nodes, ring changes and locks')
     .addHelpText('after', TOP_NOTES)
     .action(async (options: QueryOptions) => {
-      const { showTop } = await import('./top.js')
+      const { showTop } = await import('./top.ts')
       await showTop(options, context)
     })
 }

@@ -2,37 +2,37 @@
  * Renders `murmur top`: a headline with the next step, then the nodes, ring changes and locks,
  * fitted to the terminal. The node table is the last to be cut.
  */
-import { toCommandLabel } from '../../../base/change-labels.js'
+import { toCommandLabel } from '../../../base/change-labels.ts'
 import {
   command,
   joinMessages,
   msg,
   renderMessage,
   type MessageStyle,
-} from '../../../base/message.js'
-import { formatBytes, formatSeconds } from '../../../base/quantity.js'
-import type { DoctorResponse, MovesResponse } from '../../../client/change-schemas.js'
-import type { HeldLockEntry } from '../../../client/lock-schemas.js'
-import type { Colours } from '../../../cli/command-context.js'
-import { clip, wrap, wrapParagraph } from '../../../cli/terminal/clip.js'
+} from '../../../base/message.ts'
+import { formatBytes, formatSeconds } from '../../../base/quantity.ts'
+import type { DoctorResponse, MovesResponse } from '../../../client/change-schemas.ts'
+import type { HeldLockEntry } from '../../../client/lock-schemas.ts'
+import type { Colours } from '../../../cli/command-context.ts'
+import { clip, wrap, wrapParagraph } from '../../../cli/terminal/clip.ts'
 import {
   createHeadline,
   formatRestartSafety,
   formatToleranceWithHint,
-} from '../../common/cli/headline.js'
+} from '../../common/cli/headline.ts'
 import {
   formatTopNodes,
   SORT_ORDERS,
   listPresentNodes,
   type NodeTableOptions,
-} from './top-nodes.js'
-import { formatOwnershipNote, formatShare } from '../../../cli/layout/ownership.js'
-import { formatTable } from '../../../cli/layout/table.js'
-import { formatClockTime } from '../../../cli/layout/time.js'
-import type { WatchedCluster } from '../../../cli/layout/cluster-watcher.js'
-import { countNodes } from '../../../base/node-counts.js'
-import type { ClusterStatus } from '../../../reports/status.js'
-import { getReplicaLiveness } from '../../../base/store-status.js'
+} from './top-nodes.ts'
+import { formatOwnershipNote, formatShare } from '../../../cli/layout/ownership.ts'
+import { formatTable } from '../../../cli/layout/table.ts'
+import { formatClockTime } from '../../../cli/layout/time.ts'
+import type { WatchedCluster } from '../../../cli/layout/cluster-watcher.ts'
+import { countNodes } from '../../../base/node-counts.ts'
+import type { ClusterStatus } from '../../../reports/status.ts'
+import { getReplicaLiveness } from '../../../base/store-status.ts'
 
 /** The data that is fetched in addition to the status. */
 export interface TopDetails {

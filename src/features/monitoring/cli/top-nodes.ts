@@ -1,13 +1,13 @@
 /** The node table of `murmur top`: one line per node in the selected order, as many as fit. */
-import type { ClusterStatus, NodeStatus } from '../../../reports/status.js'
-import type { Colours } from '../../../cli/command-context.js'
-import { compareNatural } from '../../../base/natural-order.js'
-import { formatShare, getShownShare } from '../../../cli/layout/ownership.js'
-import { formatPhi } from '../../../cli/layout/phi.js'
-import { attentionRank } from '../../../cli/layout/fitted-status.js'
-import { formatLoad, colourStateLetters, formatStateLetters } from '../../../cli/layout/status.js'
-import { formatTable } from '../../../cli/layout/table.js'
-import { formatMillis } from '../../../cli/layout/time.js'
+import type { ClusterStatus, NodeStatus } from '../../../reports/status.ts'
+import type { Colours } from '../../../cli/command-context.ts'
+import { compareNatural } from '../../../base/natural-order.ts'
+import { formatShare, getShownShare } from '../../../cli/layout/ownership.ts'
+import { formatPhi } from '../../../cli/layout/phi.ts'
+import { attentionRank } from '../../../cli/layout/fitted-status.ts'
+import { formatLoad, colourStateLetters, formatStateLetters } from '../../../cli/layout/status.ts'
+import { formatTable } from '../../../cli/layout/table.ts'
+import { formatMillis } from '../../../cli/layout/time.ts'
 
 type NodeComparator = (a: NodeStatus, b: NodeStatus) => number
 

@@ -2,17 +2,17 @@
  * Implements `murmur top`: a live terminal view of the cluster as one agent sees it, with keys to
  * sort and scroll.
  */
-import { escapeDeep } from '../../../base/escape-text.js'
-import type { ClusterStatus, NodeStatus } from '../../../reports/status.js'
-import { callAgent, callAgentWithBody, shortUrl } from '../../../cli/client/api.js'
-import { createTargetChooser } from '../../../cli/client/target.js'
-import { createColours, type CommandContext, printLine } from '../../../cli/command-context.js'
-import { SORT_ORDERS, listPresentNodes, type SortKey } from './top-nodes.js'
-import { renderTop, type TopDetails, type TopView } from './top-layout.js'
-import { watchCluster, UNKNOWN_CLUSTER } from '../../../cli/layout/cluster-watcher.js'
-import { Screen } from '../../../cli/terminal/screen.js'
-import type { QueryOptions } from '../../../cli/query-options.js'
-import { printResult } from '../../../cli/queries/print-response.js'
+import { escapeDeep } from '../../../base/escape-text.ts'
+import type { ClusterStatus, NodeStatus } from '../../../reports/status.ts'
+import { callAgent, callAgentWithBody, shortUrl } from '../../../cli/client/api.ts'
+import { createTargetChooser } from '../../../cli/client/target.ts'
+import { createColours, type CommandContext, printLine } from '../../../cli/command-context.ts'
+import { SORT_ORDERS, listPresentNodes, type SortKey } from './top-nodes.ts'
+import { renderTop, type TopDetails, type TopView } from './top-layout.ts'
+import { watchCluster, UNKNOWN_CLUSTER } from '../../../cli/layout/cluster-watcher.ts'
+import { Screen } from '../../../cli/terminal/screen.ts'
+import type { QueryOptions } from '../../../cli/query-options.ts'
+import { printResult } from '../../../cli/queries/print-response.ts'
 
 /**
  * For at most this many nodes that are not up, the view fetches since when. Each costs one request

@@ -1,14 +1,14 @@
 /** Reads a ring from the agents' description of their cluster: `GET /v1/ring` and `/v1/cluster`. */
 import * as v from 'valibot'
-import type { ClusterResponse } from '../../../client/change-schemas.js'
-import { responseSchemas } from '../../../client/response-schemas.js'
-import { getInitialWeight } from '../core/node-size.js'
+import type { ClusterResponse } from '../../../client/change-schemas.ts'
+import { responseSchemas } from '../../../client/response-schemas.ts'
+import { getInitialWeight } from '../core/node-size.ts'
 import {
   parseReplicationDescription,
   type ImportedRing,
   type ImportedCluster,
   type ReplicationOptions,
-} from './imported-ring.js'
+} from './imported-ring.ts'
 
 const ringFields = responseSchemas.ring.entries
 const nodeFields = ringFields.nodes.item.entries

@@ -4,15 +4,15 @@
  * `cassandra-topology.properties`.
  */
 import { stripVTControlCharacters } from 'node:util'
-import type { NodeState } from '../../../base/node-counts.js'
-import { DEFAULT_LOCATION } from '../../../gossip/identity.js'
-import type { Liveness } from '../../../gossip/view.js'
-import { parseToken } from '../../../ring/token.js'
+import type { NodeState } from '../../../base/node-counts.ts'
+import { DEFAULT_LOCATION } from '../../../gossip/identity.ts'
+import type { Liveness } from '../../../gossip/view.ts'
+import { parseToken } from '../../../ring/token.ts'
 import {
   parseReplicationDescription,
   type ImportedNode,
   type ImportedRing,
-} from './imported-ring.js'
+} from './imported-ring.ts'
 
 /** The text has a known format, but one of its lines does not. */
 export class LineError extends Error {

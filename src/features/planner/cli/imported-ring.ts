@@ -2,10 +2,10 @@
  * What a table or an agent says about a ring. It is plain data, so that the names in it can be
  * escaped for text output.
  */
-import type { Quorums } from '../../../reports/cluster-description.js'
-import type { NodeState } from '../../../base/node-counts.js'
-import type { Liveness } from '../../../gossip/view.js'
-import type { Assumption } from '../core/assumptions.js'
+import type { Quorums } from '../../../reports/cluster-description.ts'
+import type { NodeState } from '../../../base/node-counts.ts'
+import type { Liveness } from '../../../gossip/view.ts'
+import type { Assumption } from '../core/assumptions.ts'
 
 /** A replication factor for each datacenter, or `replication_factor` for SimpleStrategy. */
 export type ReplicationOptions = Readonly<Record<string, string>>

@@ -3,16 +3,16 @@
  * imported lazily.
  */
 import { InvalidArgumentError, Option, type Command } from 'commander'
-import { parseQuantity } from '../../../base/quantity.js'
-import { DEFAULT_RACK } from '../../../ring/member.js'
-import { DEFAULT_TOKENS } from '../../../ring/weight.js'
-import type { WhatIf } from '../../../ring/what-if.js'
-import { parseFactor } from '../../../ring/replication.js'
-import type { PlanChangeOptions, PlanOptions } from './plan-options.js'
-import { replicationOption } from '../../../cli/queries/ring-commands.js'
-import { apiOption, jsonOption } from '../../../cli/query-options.js'
-import type { CommandContext } from '../../../cli/command-context.js'
-import type { FeatureCommands } from '../../../cli/feature-commands.js'
+import { parseQuantity } from '../../../base/quantity.ts'
+import { DEFAULT_RACK } from '../../../ring/member.ts'
+import { DEFAULT_TOKENS } from '../../../ring/weight.ts'
+import type { WhatIf } from '../../../ring/what-if.ts'
+import { parseFactor } from '../../../ring/replication.ts'
+import type { PlanChangeOptions, PlanOptions } from './plan-options.ts'
+import { replicationOption } from '../../../cli/queries/ring-commands.ts'
+import { apiOption, jsonOption } from '../../../cli/query-options.ts'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import type { FeatureCommands } from '../../../cli/feature-commands.ts'
 
 const NOTES = `
 The ring comes from an agent, or from --topology FILE (- for standard input). FILE is the output of
@@ -48,7 +48,7 @@ function addPlanCommands(program: Command, context: CommandContext): void {
   ] as const
   for (const [name, description, run] of reports)
     addPlanSubcommand(plan, name, description).action(async (options: PlanOptions) => {
-      const actions = await import('./plan-actions.js')
+      const actions = await import('./plan-actions.ts')
       await actions[run](options, context)
     })
   defineChangeCommand(plan, context)
@@ -112,7 +112,7 @@ function defineChangeCommand(plan: Command, context: CommandContext): void {
     .option('--write <FILE>', 'write the resulting topology')
     .addHelpText('after', CHANGE_NOTES)
     .action(async (options: PlanChangeOptions & { rebalance?: true }) => {
-      const { planChanges } = await import('./plan-actions.js')
+      const { planChanges } = await import('./plan-actions.ts')
       const all: WhatIf[] = options.rebalance ? [...changes, { kind: 'rebalance' }] : changes
       await planChanges(all, options, context)
     })

@@ -1,9 +1,9 @@
 /** Compares a plan with the column Owns of its table, and reads the replication from that column. */
-import { getOwnership } from '../../../ring/ownership.js'
-import { createPlacement } from '../../../ring/plan.js'
-import { parseFactor } from '../../../ring/replication.js'
-import type { Topology } from '../../../ring/topology.js'
-import type { ImportedNode, ReplicationOptions } from './imported-ring.js'
+import { getOwnership } from '../../../ring/ownership.ts'
+import { createPlacement } from '../../../ring/plan.ts'
+import { parseFactor } from '../../../ring/replication.ts'
+import type { Topology } from '../../../ring/topology.ts'
+import type { ImportedNode, ReplicationOptions } from './imported-ring.ts'
 
 /** Tables round a share to a tenth of a percent, or more finely. */
 const ROUNDING_ERROR = 0.000_51

@@ -3,24 +3,24 @@
  * prints or draws it.
  */
 import { resolve } from 'node:path'
-import { errorMessage } from '../../../base/error-details.js'
-import { escapeDeep } from '../../../base/escape-text.js'
-import { toSentence } from '../../../base/sentence.js'
-import type { CommandContext } from '../../../cli/command-context.js'
-import { CommandFailure, usageError } from '../../../cli/failure.js'
-import { writeFileAtomically } from '../../../cli/text-files.js'
-import { streamThroughput } from '../../../cluster/stream-throughput.js'
-import { createPlacement, sumMovements, type Plan } from '../../../ring/plan.js'
-import { findBusiestShare } from '../../../ring/streaming-work.js'
-import type { WhatIf } from '../../../ring/what-if.js'
-import { assumeIf, assumeOfNodes, hasInventedTokens, type Assumption } from '../core/assumptions.js'
-import { getPlanner, planMovements, type ChangePlan } from '../core/change-plan.js'
-import { getNewNodeSize } from '../core/node-size.js'
-import { drawPlan } from '../core/plan-diagram.js'
-import { renderPlanPage, type DataSizes } from '../core/plan-report.js'
-import { reportPlan, type ReportedPlan } from '../core/reported-plan.js'
-import { createFailurePlan, formatFailurePlan } from './plan-failures.js'
-import { createPlanInput, type PlanInput } from './plan-input.js'
+import { errorMessage } from '../../../base/error-details.ts'
+import { escapeDeep } from '../../../base/escape-text.ts'
+import { toSentence } from '../../../base/sentence.ts'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import { CommandFailure, usageError } from '../../../cli/failure.ts'
+import { writeFileAtomically } from '../../../cli/text-files.ts'
+import { streamThroughput } from '../../../cluster/stream-throughput.ts'
+import { createPlacement, sumMovements, type Plan } from '../../../ring/plan.ts'
+import { findBusiestShare } from '../../../ring/streaming-work.ts'
+import type { WhatIf } from '../../../ring/what-if.ts'
+import { assumeIf, assumeOfNodes, hasInventedTokens, type Assumption } from '../core/assumptions.ts'
+import { getPlanner, planMovements, type ChangePlan } from '../core/change-plan.ts'
+import { getNewNodeSize } from '../core/node-size.ts'
+import { drawPlan } from '../core/plan-diagram.ts'
+import { renderPlanPage, type DataSizes } from '../core/plan-report.ts'
+import { reportPlan, type ReportedPlan } from '../core/reported-plan.ts'
+import { createFailurePlan, formatFailurePlan } from './plan-failures.ts'
+import { createPlanInput, type PlanInput } from './plan-input.ts'
 import {
   assumptionsToJson,
   formatTopologyFile,
@@ -28,16 +28,16 @@ import {
   ownershipToJson,
   planToJson,
   type JsonPlan,
-} from './plan-json.js'
+} from './plan-json.ts'
 import {
   formatAssumptions,
   formatOwnership,
   formatPlan,
   formatRangeReplicas,
   formatWarnings,
-} from './plan-layout.js'
-import type { PlanChangeOptions, PlanOptions } from './plan-options.js'
-import { loadTopology, type TopologySource } from './topology-source.js'
+} from './plan-layout.ts'
+import type { PlanChangeOptions, PlanOptions } from './plan-options.ts'
+import { loadTopology, type TopologySource } from './topology-source.ts'
 
 /** The agents' default limit for streaming, in bytes per second. */
 const DEFAULT_RATE = streamThroughput.default * 1024 * 1024

@@ -1,17 +1,17 @@
 /** The result of `murmur plan failures`: the doctor's analysis of single failures, for any source. */
-import { withVerb } from '../../../reports/findings/definition.js'
-import { getPlacement } from '../../../ring/placement.js'
-import { Ring } from '../../../ring/ring.js'
+import { withVerb } from '../../../reports/findings/definition.ts'
+import { getPlacement } from '../../../ring/placement.ts'
+import { Ring } from '../../../ring/ring.ts'
 import {
   analyzeFailures,
   describeEffect,
   describeFailures,
   stopsAnything,
   type FailureAnalysis,
-} from '../../common/core/diagnosis/single-failures.js'
-import { assumeOfNodes, type Assumption } from '../core/assumptions.js'
-import { predictVoters } from '../core/predicted-voters.js'
-import type { PlanInput } from './plan-input.js'
+} from '../../common/core/diagnosis/single-failures.ts'
+import { assumeOfNodes, type Assumption } from '../core/assumptions.ts'
+import { predictVoters } from '../core/predicted-voters.ts'
+import type { PlanInput } from './plan-input.ts'
 
 export interface FailurePlan extends FailureAnalysis {
   readonly down: readonly string[]

@@ -3,33 +3,33 @@
  * defaults, and records each such assumption. `parseTopology` validates the nodes of every source.
  */
 import * as v from 'valibot'
-import { escapeText } from '../../../base/escape-text.js'
-import { parseReplicationOption } from '../../../base/replication-option.js'
-import { usageError } from '../../../cli/failure.js'
-import { DEFAULT_REPLICATION_FACTOR } from '../../../cluster/keyspace.js'
-import type { Quorums } from '../../../reports/cluster-description.js'
-import { rebalance } from '../../../ring/rebalance.js'
+import { escapeText } from '../../../base/escape-text.ts'
+import { parseReplicationOption } from '../../../base/replication-option.ts'
+import { usageError } from '../../../cli/failure.ts'
+import { DEFAULT_REPLICATION_FACTOR } from '../../../cluster/keyspace.ts'
+import type { Quorums } from '../../../reports/cluster-description.ts'
+import { rebalance } from '../../../ring/rebalance.ts'
 import {
   describeReplication,
   parseReplication,
   type Replication,
   type Strategy,
-} from '../../../ring/replication.js'
-import { Ring } from '../../../ring/ring.js'
-import { parseTopology, type Topology, type TopologyProblem } from '../../../ring/topology.js'
-import { DEFAULT_TOKENS } from '../../../ring/weight.js'
-import type { ClusterContext } from '../core/agent-planner.js'
-import { assumeIf, assumeOfNodes, type Assumption } from '../core/assumptions.js'
-import { findMedian, inferWeight } from '../core/node-size.js'
+} from '../../../ring/replication.ts'
+import { Ring } from '../../../ring/ring.ts'
+import { parseTopology, type Topology, type TopologyProblem } from '../../../ring/topology.ts'
+import { DEFAULT_TOKENS } from '../../../ring/weight.ts'
+import type { ClusterContext } from '../core/agent-planner.ts'
+import { assumeIf, assumeOfNodes, type Assumption } from '../core/assumptions.ts'
+import { findMedian, inferWeight } from '../core/node-size.ts'
 import type {
   ImportedNode,
   ImportedRing,
   ImportedCluster,
   ReplicationOptions,
-} from './imported-ring.js'
-import { findDifferingOwners, inferReplications } from './owns-column.js'
-import type { PlanOptions } from './plan-options.js'
-import type { TopologySource } from './topology-source.js'
+} from './imported-ring.ts'
+import { findDifferingOwners, inferReplications } from './owns-column.ts'
+import type { PlanOptions } from './plan-options.ts'
+import type { TopologySource } from './topology-source.ts'
 
 /** Problems beyond this number are only counted. */
 const MAX_PRINTED_PROBLEMS = 100

@@ -1,12 +1,12 @@
 /** The JSON output of `murmur plan`, a stable interface for scripts. */
-import type { DataSizes } from '../core/plan-report.js'
-import { describeAssumption, type Assumption } from '../core/assumptions.js'
-import { getRackOwnership } from '../../../ring/ownership.js'
-import type { Placement } from '../../../ring/placement.js'
-import { getOwnershipById, type Plan } from '../../../ring/plan.js'
-import { formatFactor } from '../../../ring/replication.js'
-import { formatToken } from '../../../ring/token.js'
-import type { Transfer } from '../../../ring/transfer.js'
+import type { DataSizes } from '../core/plan-report.ts'
+import { describeAssumption, type Assumption } from '../core/assumptions.ts'
+import { getRackOwnership } from '../../../ring/ownership.ts'
+import type { Placement } from '../../../ring/placement.ts'
+import { getOwnershipById, type Plan } from '../../../ring/plan.ts'
+import { formatFactor } from '../../../ring/replication.ts'
+import { formatToken } from '../../../ring/token.ts'
+import type { Transfer } from '../../../ring/transfer.ts'
 
 export interface RangeRow {
   readonly token: string

@@ -2,18 +2,18 @@
  * The text output of `murmur plan`: tables, the ring drawn as a strip, and warnings last, so that
  * they are noticed.
  */
-import { getOwnership } from '../../../ring/ownership.js'
-import { summarizePlan, type DataSizes, formatFlowAmounts } from '../core/plan-report.js'
-import { formatMemberLocation } from '../core/plan-diagram.js'
-import type { Placement } from '../../../ring/placement.js'
-import { describeReplication } from '../../../ring/replication.js'
-import { formatDataShare } from '../../common/core/markup/svg.js'
-import type { PlacementWarning } from '../../../ring/warnings.js'
-import type { RangeRow } from './plan-json.js'
-import { renderStrip } from '../../../cli/layout/strip.js'
-import { formatTable } from '../../../cli/layout/table.js'
-import { describeAssumption, hasInventedTokens, type Assumption } from '../core/assumptions.js'
-import type { ReportedPlan } from '../core/reported-plan.js'
+import { getOwnership } from '../../../ring/ownership.ts'
+import { summarizePlan, type DataSizes, formatFlowAmounts } from '../core/plan-report.ts'
+import { formatMemberLocation } from '../core/plan-diagram.ts'
+import type { Placement } from '../../../ring/placement.ts'
+import { describeReplication } from '../../../ring/replication.ts'
+import { formatDataShare } from '../../common/core/markup/svg.ts'
+import type { PlacementWarning } from '../../../ring/warnings.ts'
+import type { RangeRow } from './plan-json.ts'
+import { renderStrip } from '../../../cli/layout/strip.ts'
+import { formatTable } from '../../../cli/layout/table.ts'
+import { describeAssumption, hasInventedTokens, type Assumption } from '../core/assumptions.ts'
+import type { ReportedPlan } from '../core/reported-plan.ts'
 
 /** Nodes and flows (the transfers between two nodes) beyond this number are only counted. */
 const MAX_TABLE_ROWS = 40

@@ -1,6 +1,6 @@
 /** Reduces a band of arcs that are narrower than a pixel to one arc per slice of the circle. */
-import { rangeFraction, type Range } from '../../../ring/range.js'
-import { fractionBetween, MIN_TOKEN, offsetToken, type Token } from '../../../ring/token.js'
+import { rangeFraction, type Range } from '../../../ring/range.ts'
+import { fractionBetween, MIN_TOKEN, offsetToken, type Token } from '../../../ring/token.ts'
 
 /**
  * A slice is about a pixel wide. The count is odd, because Chromium can draw a wedge in place of a

@@ -1,7 +1,7 @@
 /** What a plan assumes where its input is silent. Every result lists the assumptions that it rests on. */
-import { formatList } from '../../../base/format-list.js'
-import { formatBytes, formatCount } from '../../../base/quantity.js'
-import { withVerb } from '../../../reports/findings/definition.js'
+import { formatList } from '../../../base/format-list.ts'
+import { formatBytes, formatCount } from '../../../base/quantity.ts'
+import { withVerb } from '../../../reports/findings/definition.ts'
 
 type PlainCode =
   | 'tokens.unknown'

@@ -1,22 +1,22 @@
 /** Plans a sequence of changes as the sum of the range movements that a cluster runs for it. */
-import { at } from '../../../base/assert.js'
-import { Placement } from '../../../ring/placement.js'
-import { createPlacement, sumMovements, type Plan } from '../../../ring/plan.js'
-import type { StreamTask } from '../../../ring/streaming-work.js'
-import type { Topology } from '../../../ring/topology.js'
+import { at } from '../../../base/assert.ts'
+import { Placement } from '../../../ring/placement.ts'
+import { createPlacement, sumMovements, type Plan } from '../../../ring/plan.ts'
+import type { StreamTask } from '../../../ring/streaming-work.ts'
+import type { Topology } from '../../../ring/topology.ts'
 import {
   applyChange,
   OFFLINE_PLANNER,
   type TokenPlanner,
   type TopologyState,
   type WhatIf,
-} from '../../../ring/what-if.js'
+} from '../../../ring/what-if.ts'
 import {
   createAgentPlanner,
   predictJoinsAndLeaves,
   type ClusterContext,
   type JoinOrLeave,
-} from './agent-planner.js'
+} from './agent-planner.ts'
 
 export interface ChangePlan {
   readonly plan: Plan

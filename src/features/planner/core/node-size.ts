@@ -2,11 +2,11 @@
  * Relates token counts and weights where a plan is given only one of them. As for an agent, each
  * implies the other: a node with twice the tokens of its peers is meant to own twice as much.
  */
-import { at } from '../../../base/assert.js'
-import { weightToTokenCount } from '../../../cluster/record/record.js'
-import { tokenCountToWeight } from '../../../ring/weight.js'
-import { getWeight, type Member, type TokenAssignment } from '../../../ring/member.js'
-import { MAX_TOKEN_COUNT, MAX_TOPOLOGY_WEIGHT } from '../../../ring/topology.js'
+import { at } from '../../../base/assert.ts'
+import { weightToTokenCount } from '../../../cluster/record/record.ts'
+import { tokenCountToWeight } from '../../../ring/weight.ts'
+import { getWeight, type Member, type TokenAssignment } from '../../../ring/member.ts'
+import { MAX_TOKEN_COUNT, MAX_TOPOLOGY_WEIGHT } from '../../../ring/topology.ts'
 
 interface NodeSize {
   readonly weight: number

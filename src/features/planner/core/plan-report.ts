@@ -2,13 +2,13 @@
  * Renders a topology plan as a short summary, or as an HTML page with the ring diagram, the
  * transfers and the warnings.
  */
-import { formatBytes, formatSeconds } from '../../../base/quantity.js'
-import { renderHtmlPage, renderCard } from '../../common/core/markup/html.js'
-import type { Flow, NodePlan } from '../../../ring/plan.js'
-import { drawRingAndLegend, formatMemberLocation } from './plan-diagram.js'
-import { escapeXml, formatDataShare } from '../../common/core/markup/svg.js'
-import { describeAssumption } from './assumptions.js'
-import type { ReportedPlan } from './reported-plan.js'
+import { formatBytes, formatSeconds } from '../../../base/quantity.ts'
+import { renderHtmlPage, renderCard } from '../../common/core/markup/html.ts'
+import type { Flow, NodePlan } from '../../../ring/plan.ts'
+import { drawRingAndLegend, formatMemberLocation } from './plan-diagram.ts'
+import { escapeXml, formatDataShare } from '../../common/core/markup/svg.ts'
+import { describeAssumption } from './assumptions.ts'
+import type { ReportedPlan } from './reported-plan.ts'
 
 /** What a plan says if the size of the data is known. */
 export interface DataSizes {

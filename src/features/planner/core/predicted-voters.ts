@@ -1,13 +1,13 @@
 /** Predicts the voters of a cluster of which only the members are known. */
-import { planLockVoters } from '../../../cluster/plan/lock-voters.js'
-import { updateCommittee } from '../../../cluster/plan/committee.js'
-import { createEmptyRecord } from '../../../cluster/plan/first-record.js'
-import { MAX_FEATURE_LEVEL } from '../../../cluster/record/features.js'
-import { joiningAt } from '../../../cluster/record/member-address.js'
-import { getRingVoters, type RecordMember } from '../../../cluster/record/record.js'
-import type { Quorums } from '../../../reports/cluster-description.js'
-import type { TokenAssignment } from '../../../ring/member.js'
-import { tokenCountToWeight } from '../../../ring/weight.js'
+import { planLockVoters } from '../../../cluster/plan/lock-voters.ts'
+import { updateCommittee } from '../../../cluster/plan/committee.ts'
+import { createEmptyRecord } from '../../../cluster/plan/first-record.ts'
+import { MAX_FEATURE_LEVEL } from '../../../cluster/record/features.ts'
+import { joiningAt } from '../../../cluster/record/member-address.ts'
+import { getRingVoters, type RecordMember } from '../../../cluster/record/record.ts'
+import type { Quorums } from '../../../reports/cluster-description.ts'
+import type { TokenAssignment } from '../../../ring/member.ts'
+import { tokenCountToWeight } from '../../../ring/weight.ts'
 
 /**
  * Chooses the voters as the agents would. Their number in each datacenter and rack is therefore

@@ -1,6 +1,6 @@
 /** A plan as it is shown: with its assumptions, and without the verdicts that they rule out. */
-import type { Plan } from '../../../ring/plan.js'
-import type { Assumption } from './assumptions.js'
+import type { Plan } from '../../../ring/plan.ts'
+import type { Assumption } from './assumptions.ts'
 
 export interface ReportedPlan extends Omit<Plan, 'imbalance'> {
   /** Null if the balance of the plan's tokens says nothing about a real ring. */

@@ -8,11 +8,11 @@ import { lstat, open, readdir, realpath, rename, rm, stat, type FileHandle } fro
 import { basename, dirname } from 'node:path'
 import { promisify } from 'node:util'
 import { deflate, deflateSync } from 'node:zlib'
-import { msg, setting } from '../../../base/message.js'
-import { OperatorError } from '../../../agent/failure.js'
-import { errorMessage } from '../../../base/error-details.js'
-import { setPrivateMode, PRIVATE_FILE_MODE } from '../../../agent/disk/private-files.js'
-import { encodeSegmentHeader, MAGIC, MAX_SNAPSHOT_BYTES, type SegmentHeader } from './segment.js'
+import { msg, setting } from '../../../base/message.ts'
+import { OperatorError } from '../../../agent/failure.ts'
+import { errorMessage } from '../../../base/error-details.ts'
+import { setPrivateMode, PRIVATE_FILE_MODE } from '../../../agent/disk/private-files.ts'
+import { encodeSegmentHeader, MAGIC, MAX_SNAPSHOT_BYTES, type SegmentHeader } from './segment.ts'
 
 /** If more than this is waiting for the disk, recording stops. */
 const MAX_QUEUED_BYTES = MAX_SNAPSHOT_BYTES

@@ -3,16 +3,16 @@
  * step only queues a reference and is encoded later, so recording does not delay replies. Any error
  * stops the recording, never the agent.
  */
-import type { Address, Channel, Effect, StreamCloseReason, Machine } from '../../../base/machine.js'
-import type { Millis, Ticket } from '../../../base/machine.js'
-import { msg, setting } from '../../../base/message.js'
-import { errorMessage } from '../../../base/error-details.js'
-import type { Node, NodeCommand, NodeEvent } from '../../../node/node.js'
-import { serializeNode } from '../core/node-snapshot.js'
-import { monotonic, wallTime } from '../../../agent/system/clock.js'
-import { logMessage } from '../../../agent/events/log.js'
-import { getVersion } from '../../../agent/system/release.js'
-import { isSpecialFile, RecordingFiles } from './files.js'
+import type { Address, Channel, Effect, StreamCloseReason, Machine } from '../../../base/machine.ts'
+import type { Millis, Ticket } from '../../../base/machine.ts'
+import { msg, setting } from '../../../base/message.ts'
+import { errorMessage } from '../../../base/error-details.ts'
+import type { Node, NodeCommand, NodeEvent } from '../../../node/node.ts'
+import { serializeNode } from '../core/node-snapshot.ts'
+import { monotonic, wallTime } from '../../../agent/system/clock.ts'
+import { logMessage } from '../../../agent/events/log.ts'
+import { getVersion } from '../../../agent/system/release.ts'
+import { isSpecialFile, RecordingFiles } from './files.ts'
 import {
   encodeEndFrame,
   encodeStepFrame,
@@ -20,10 +20,10 @@ import {
   formatTraceHash,
   TraceHash,
   type SegmentHeader,
-} from './segment.js'
-import { toStepFailure, toStepOutcome, TraceWriter, type StepFailure, type Input } from './trace.js'
-import type { LocalNode, StartupContext } from '../../../agent/feature.js'
-import type { Scope, Timer } from '../../../agent/system/scope.js'
+} from './segment.ts'
+import { toStepFailure, toStepOutcome, TraceWriter, type StepFailure, type Input } from './trace.ts'
+import type { LocalNode, StartupContext } from '../../../agent/feature.ts'
+import type { Scope, Timer } from '../../../agent/system/scope.ts'
 
 export interface RecorderOptions extends LocalNode {
   readonly scope: Scope

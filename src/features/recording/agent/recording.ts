@@ -3,12 +3,12 @@
  * a crash is still valid, only shorter.
  */
 import { inflateSync } from 'node:zlib'
-import { Reader } from '../../../base/bytes.js'
-import { command, msg } from '../../../base/message.js'
-import type { Node } from '../../../node/node.js'
-import { deserializeNode } from '../core/node-snapshot.js'
-import { errorCodes } from '../../../base/error-details.js'
-import { OperatorError } from '../../../agent/failure.js'
+import { Reader } from '../../../base/bytes.ts'
+import { command, msg } from '../../../base/message.ts'
+import type { Node } from '../../../node/node.ts'
+import { deserializeNode } from '../core/node-snapshot.ts'
+import { errorCodes } from '../../../base/error-details.ts'
+import { OperatorError } from '../../../agent/failure.ts'
 import {
   FORMAT_VERSION,
   formatTraceHash,
@@ -16,8 +16,8 @@ import {
   SegmentReader,
   MAX_SNAPSHOT_BYTES,
   type SegmentHeader,
-} from './segment.js'
-import { TraceReader, type Trace } from './trace.js'
+} from './segment.ts'
+import { TraceReader, type Trace } from './trace.ts'
 
 /** How a segment ends. */
 export type SegmentEnd =

@@ -5,10 +5,10 @@
  */
 import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
-import { Reader, Writer } from '../../../base/bytes.js'
-import { mapCodec, raw, struct, text, varint, type Infer } from '../../../base/codec.js'
-import type { Millis } from '../../../base/machine.js'
-import { encodeUtf8 } from '../../../base/utf8.js'
+import { Reader, Writer } from '../../../base/bytes.ts'
+import { mapCodec, raw, struct, text, varint, type Infer } from '../../../base/codec.ts'
+import type { Millis } from '../../../base/machine.ts'
+import { encodeUtf8 } from '../../../base/utf8.ts'
 
 /** The first bytes of every segment. */
 export const MAGIC = encodeUtf8('murmur recording\n')

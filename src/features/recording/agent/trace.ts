@@ -3,7 +3,7 @@
  * (kind, target and checksum). A replay must reproduce each step's bytes exactly.
  */
 import { crc32 } from 'node:zlib'
-import { Reader, Writer } from '../../../base/bytes.js'
+import { Reader, Writer } from '../../../base/bytes.ts'
 import type {
   Address,
   Channel,
@@ -11,12 +11,12 @@ import type {
   StreamCloseReason,
   Millis,
   Ticket,
-} from '../../../base/machine.js'
-import { readSnapshot } from '../core/snapshot-reader.js'
-import { writeSnapshot } from '../core/snapshot-writer.js'
-import { errorMessage } from '../../../base/error-details.js'
-import type { NodeCommand } from '../../../node/node.js'
-import { parseNodeCommand } from './node-command.js'
+} from '../../../base/machine.ts'
+import { readSnapshot } from '../core/snapshot-reader.ts'
+import { writeSnapshot } from '../core/snapshot-writer.ts'
+import { errorMessage } from '../../../base/error-details.ts'
+import type { NodeCommand } from '../../../node/node.ts'
+import { parseNodeCommand } from './node-command.ts'
 
 /** One input to the state machine. */
 export type Input =

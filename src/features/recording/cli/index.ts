@@ -1,8 +1,8 @@
 /** Defines `murmur replay`. The implementation is imported lazily. */
 import { InvalidArgumentError, type Command } from 'commander'
-import type { ReplayFlags } from '../../../../simulations/replay/flags.js'
-import type { CommandContext } from '../../../cli/command-context.js'
-import type { FeatureCommands } from '../../../cli/feature-commands.js'
+import type { ReplayFlags } from '../../../../simulations/replay/flags.ts'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import type { FeatureCommands } from '../../../cli/feature-commands.ts'
 
 const NOTES = `
 Create a recording with murmur agent --record FILE. FILE is the newest segment; FILE.1, FILE.2 and
@@ -31,7 +31,7 @@ function addReplayCommand(program: Command, context: CommandContext): void {
     .option('--json', 'print JSON (stable; see docs/recording.md)')
     .addHelpText('after', NOTES)
     .action(async (file: string, flags: ReplayFlags) => {
-      const { replayFile } = await import('../../../../simulations/replay/replay-file.js')
+      const { replayFile } = await import('../../../../simulations/replay/replay-file.ts')
       await replayFile(file, flags, context)
     })
 }

@@ -2,10 +2,10 @@
  * Serializes and restores a node's complete state. The restored node produces the same effects for
  * the same inputs. A recording of a node's inputs, kept for replay, starts with such a snapshot.
  */
-import { Node } from '../../../node/node.js'
-import * as classes from './node-classes.js'
-import { readSnapshot } from './snapshot-reader.js'
-import { writeSnapshot, type SnapshotClasses } from './snapshot-writer.js'
+import { Node } from '../../../node/node.ts'
+import * as classes from './node-classes.ts'
+import { readSnapshot } from './snapshot-reader.ts'
+import { writeSnapshot, type SnapshotClasses } from './snapshot-writer.ts'
 
 export const nodeClasses: SnapshotClasses = classes
 

@@ -3,13 +3,13 @@
  * without calling constructors. Malformed input does not throw, because the bytes may come from a
  * file.
  */
-import { Reader } from '../../../base/bytes.js'
+import { Reader } from '../../../base/bytes.ts'
 import {
   MAX_SNAPSHOT_DEPTH,
   SNAPSHOT_TAG,
   TYPED_ARRAY_CLASSES,
   type SnapshotClasses,
-} from './snapshot-writer.js'
+} from './snapshot-writer.ts'
 
 export type SnapshotReadResult =
   | { readonly kind: 'decoded'; readonly root: unknown }

@@ -4,8 +4,8 @@
  * are preserved, and equal states produce equal bytes. Functions, unregistered classes and
  * non-enumerable properties cannot be serialized and fail an assertion.
  */
-import { assert } from '../../../base/assert.js'
-import { Writer } from '../../../base/bytes.js'
+import { assert } from '../../../base/assert.ts'
+import { Writer } from '../../../base/bytes.ts'
 
 /** The classes allowed in a snapshot, keyed by the name under which they are serialized. */
 export type SnapshotClasses = Readonly<Record<string, { readonly prototype: object }>>

@@ -2,22 +2,22 @@
  * The API's TLS certificate. Its files are reloaded when they change, so a renewal tool does not
  * have to notify the agent.
  */
-import { createFinding, describeFinding } from '../../../reports/finding.js'
+import { createFinding, describeFinding } from '../../../reports/finding.ts'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { createServer, type Server } from 'node:https'
 import { createSecureContext } from 'node:tls'
-import type { Millis } from '../../../base/machine.js'
-import { msg, setting } from '../../../base/message.js'
-import type { Certificate } from '../../../agent/api/api-security.js'
-import { wallTime } from '../../../agent/system/clock.js'
-import type { LogLevel } from '../../../agent/events/event-types.js'
-import type { FindingReporter } from '../../../agent/health/local-findings.js'
-import { errorMessage } from '../../../base/error-details.js'
-import { OperatorError } from '../../../agent/failure.js'
-import { FileWatch } from '../../../agent/system/file-watch.js'
-import { decodeTextFile } from '../../../client/text-encoding.js'
-import type { Scope } from '../../../agent/system/scope.js'
+import type { Millis } from '../../../base/machine.ts'
+import { msg, setting } from '../../../base/message.ts'
+import type { Certificate } from '../../../agent/api/api-security.ts'
+import { wallTime } from '../../../agent/system/clock.ts'
+import type { LogLevel } from '../../../agent/events/event-types.ts'
+import type { FindingReporter } from '../../../agent/health/local-findings.ts'
+import { errorMessage } from '../../../base/error-details.ts'
+import { OperatorError } from '../../../agent/failure.ts'
+import { FileWatch } from '../../../agent/system/file-watch.ts'
+import { decodeTextFile } from '../../../client/text-encoding.ts'
+import type { Scope } from '../../../agent/system/scope.ts'
 
 /** The paths of the certificate and of its private key, both as PEM. */
 export interface CertificateFiles {

@@ -4,7 +4,7 @@
  * to full API access.
  */
 import { createHash, randomBytes } from 'node:crypto'
-import { ROLES, type Role } from '../../../client/route-declaration.js'
+import { ROLES, type Role } from '../../../client/route-declaration.ts'
 
 /** One entry of the tokens file. */
 export interface TokenGrant {

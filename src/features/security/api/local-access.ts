@@ -2,11 +2,11 @@
 import { timingSafeEqual } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import type { Socket } from 'node:net'
-import { writeLocalToken } from '../../../agent/disk/local-token-file.js'
-import type { Scope } from '../../../agent/system/scope.js'
-import { isLoopback } from '../../../base/address.js'
-import type { Address } from '../../../base/machine.js'
-import { generateToken, hashToken, type TokenGrant } from './grants.js'
+import { writeLocalToken } from '../../../agent/disk/local-token-file.ts'
+import type { Scope } from '../../../agent/system/scope.ts'
+import { isLoopback } from '../../../base/address.ts'
+import type { Address } from '../../../base/machine.ts'
+import { generateToken, hashToken, type TokenGrant } from './grants.ts'
 
 /** The only request beyond the role `read` that the local token may make. */
 export const LOCAL_REQUEST = 'POST /v1/drain'

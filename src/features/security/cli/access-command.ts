@@ -1,7 +1,7 @@
 /** Defines `murmur access`, which manages the tokens that authenticate API requests. */
 import type { Command } from 'commander'
-import type { CommandContext } from '../../../cli/command-context.js'
-import type { NewTokenOptions } from './access-tokens.js'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import type { NewTokenOptions } from './access-tokens.ts'
 
 const NOTES = `
 Start every agent with --tokens-file FILE. Agents reload the file when it changes, so deleting a
@@ -34,7 +34,7 @@ export function addAccessCommand(program: Command, context: CommandContext): voi
     .option('--save', "store the token for this user's commands instead of printing it")
     .option('--json', 'print JSON: { file, name, roles, token }')
     .action(async (file: string, name: string, options: NewTokenOptions) => {
-      const { addToken } = await import('./access-tokens.js')
+      const { addToken } = await import('./access-tokens.ts')
       await addToken(file, name, options, context)
     })
   access
@@ -43,7 +43,7 @@ export function addAccessCommand(program: Command, context: CommandContext): voi
     .argument('<file>', "the agents' tokens file")
     .option('--json', 'print JSON: [ { name, roles, mark } ]')
     .action(async (file: string, options: { json?: true }) => {
-      const { listTokens } = await import('./access-tokens.js')
+      const { listTokens } = await import('./access-tokens.ts')
       await listTokens(file, options.json === true, context)
     })
 }

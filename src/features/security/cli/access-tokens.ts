@@ -4,17 +4,17 @@
  */
 import { mkdir } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { errorMessage } from '../../../base/error-details.js'
-import { validateGrant, createGrant, parseGrants } from '../api/grants.js'
-import { PRIVATE_DIRECTORY_MODE } from '../../../agent/disk/private-files.js'
-import { replaceFile } from '../../../agent/disk/atomic-file.js'
-import { wouldRootTakeUserDirectory } from '../../../agent/disk/user-directory.js'
-import { getUserTokenPath } from '../../../client/user-token.js'
-import { withFileLock } from '../../common/cli/file-lock.js'
-import type { CommandContext } from '../../../cli/command-context.js'
-import { CommandFailure, usageError } from '../../../cli/failure.js'
-import { formatTable } from '../../../cli/layout/table.js'
-import { appendLine, readTextFile, errorAsSentence } from '../../../cli/text-files.js'
+import { errorMessage } from '../../../base/error-details.ts'
+import { validateGrant, createGrant, parseGrants } from '../api/grants.ts'
+import { PRIVATE_DIRECTORY_MODE } from '../../../agent/disk/private-files.ts'
+import { replaceFile } from '../../../agent/disk/atomic-file.ts'
+import { wouldRootTakeUserDirectory } from '../../../agent/disk/user-directory.ts'
+import { getUserTokenPath } from '../../../client/user-token.ts'
+import { withFileLock } from '../../common/cli/file-lock.ts'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import { CommandFailure, usageError } from '../../../cli/failure.ts'
+import { formatTable } from '../../../cli/layout/table.ts'
+import { appendLine, readTextFile, errorAsSentence } from '../../../cli/text-files.ts'
 
 export interface NewTokenOptions {
   readonly role: string

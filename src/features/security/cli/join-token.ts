@@ -7,32 +7,32 @@ import {
   ENCRYPTION_METADATA_KEY,
   INTERNAL_ADDRESS_METADATA_KEY,
   STORE_KIND_METADATA_KEY,
-} from '../../../base/metadata-keys.js'
-import { openKeyring } from '../../../agent/disk/keyring-file.js'
+} from '../../../base/metadata-keys.ts'
+import { openKeyring } from '../../../agent/disk/keyring-file.ts'
 import {
   formatJoinInstructions,
   encodeJoinToken,
   type JoinToken,
-} from '../../../agent/keys/join-token.js'
-import { formatKeyLabel, generateKey, type Key } from '../../../agent/keys/keyring.js'
-import { OperatorError } from '../../../agent/failure.js'
-import { coreAgentSettings } from '../../../agent/configuration/settings.js'
-import { parseEncryptionState } from '../../../reports/encryption-metadata.js'
+} from '../../../agent/keys/join-token.ts'
+import { formatKeyLabel, generateKey, type Key } from '../../../agent/keys/keyring.ts'
+import { OperatorError } from '../../../agent/failure.ts'
+import { coreAgentSettings } from '../../../agent/configuration/settings.ts'
+import { parseEncryptionState } from '../../../reports/encryption-metadata.ts'
 import {
   FLAG_BY_STORE_KIND,
   NO_KEY_FLAGS,
   getTokenlessJoinFlags,
   getEncryptionRolloutFlags,
-} from '../../../reports/start-flags.js'
-import { callAgent } from '../../../cli/client/api.js'
-import { withLocalToken } from '../../../cli/client/local-token.js'
-import type { RouteInput } from '../../../client/route-types.js'
-import { printLine, type CommandContext } from '../../../cli/command-context.js'
-import { CommandFailure, usageError } from '../../../cli/failure.js'
-import { addKey } from './keyring-commands.js'
-import { resolveTargetUrl } from '../../../cli/client/target.js'
-import type { QueryOptions } from '../../../cli/query-options.js'
-import { command, msg, remoteCommand } from '../../../base/message.js'
+} from '../../../reports/start-flags.ts'
+import { callAgent } from '../../../cli/client/api.ts'
+import { withLocalToken } from '../../../cli/client/local-token.ts'
+import type { RouteInput } from '../../../client/route-types.ts'
+import { printLine, type CommandContext } from '../../../cli/command-context.ts'
+import { CommandFailure, usageError } from '../../../cli/failure.ts'
+import { addKey } from './keyring-commands.ts'
+import { resolveTargetUrl } from '../../../cli/client/target.ts'
+import type { QueryOptions } from '../../../cli/query-options.ts'
+import { command, msg, remoteCommand } from '../../../base/message.ts'
 
 export interface JoinTokenOptions extends QueryOptions {
   readonly quiet?: true

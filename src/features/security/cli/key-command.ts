@@ -1,7 +1,7 @@
 /** Defines `murmur key`, which manages the keys that encrypt traffic between agents. */
 import type { Command } from 'commander'
-import { type CommandContext, printLine } from '../../../cli/command-context.js'
-import { defineQueryCommand, jsonOption, type QueryOptions } from '../../../cli/query-options.js'
+import { type CommandContext, printLine } from '../../../cli/command-context.ts'
+import { defineQueryCommand, jsonOption, type QueryOptions } from '../../../cli/query-options.ts'
 
 const NOTES = `
 All agents of a cluster use the same keyring file: murmur agent --keyring FILE. Its first key
@@ -40,7 +40,7 @@ export function addKeyCommand(program: Command, context: CommandContext): void {
       .argument('<file>', 'the keyring file')
       .addOption(jsonOption())
       .action(async (file: string, options: { json?: true }) => {
-        const keyringCommands = await import('./keyring-commands.js')
+        const keyringCommands = await import('./keyring-commands.ts')
         printLine(context.out, await keyringCommands[run](file, options.json === true))
       })
   addKeyringCommand('new', 'create a keyring, or add a key to one', 'addKey')
@@ -48,7 +48,7 @@ export function addKeyCommand(program: Command, context: CommandContext): void {
   defineQueryCommand(key, 'status', "show each agent's keys and the next rotation step")
     .addHelpText('after', STATUS_NOTES)
     .action(async (options: QueryOptions) => {
-      const { printKeyStatus } = await import('./key-status.js')
+      const { printKeyStatus } = await import('./key-status.ts')
       await printKeyStatus(options, context)
     })
 }

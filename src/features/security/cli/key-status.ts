@@ -2,17 +2,17 @@
  * Implements `murmur key status`: each node's keys, and what blocks the next step of a key
  * rotation.
  */
-import { ENCRYPTION_METADATA_KEY } from '../../../base/metadata-keys.js'
-import { escapeDeep } from '../../../base/escape-text.js'
-import { parseEncryptionState } from '../../../reports/encryption-metadata.js'
-import { callAgent } from '../../../cli/client/api.js'
-import type { CommandContext } from '../../../cli/command-context.js'
-import { compareNatural } from '../../../base/natural-order.js'
-import { formatProblems } from '../../common/cli/findings-layout.js'
-import { getTextFormat } from '../../../cli/queries/print-response.js'
-import { formatTable } from '../../../cli/layout/table.js'
-import { resolveTargetUrl } from '../../../cli/client/target.js'
-import type { QueryOptions } from '../../../cli/query-options.js'
+import { ENCRYPTION_METADATA_KEY } from '../../../base/metadata-keys.ts'
+import { escapeDeep } from '../../../base/escape-text.ts'
+import { parseEncryptionState } from '../../../reports/encryption-metadata.ts'
+import { callAgent } from '../../../cli/client/api.ts'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import { compareNatural } from '../../../base/natural-order.ts'
+import { formatProblems } from '../../common/cli/findings-layout.ts'
+import { getTextFormat } from '../../../cli/queries/print-response.ts'
+import { formatTable } from '../../../cli/layout/table.ts'
+import { resolveTargetUrl } from '../../../cli/client/target.ts'
+import type { QueryOptions } from '../../../cli/query-options.ts'
 
 /** The codes of the doctor's findings about keys. */
 const KEY_FINDING_CODES = /^(key|keyring|encryption)\./

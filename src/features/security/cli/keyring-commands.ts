@@ -6,14 +6,14 @@
  */
 import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { openKeyring } from '../../../agent/disk/keyring-file.js'
-import { formatKeyLine, generateKey } from '../../../agent/keys/keyring.js'
-import { errorCodes, errorMessage } from '../../../base/error-details.js'
-import { PRIVATE_FILE_MODE } from '../../../agent/disk/private-files.js'
-import { withFileLock } from '../../common/cli/file-lock.js'
-import { CommandFailure } from '../../../cli/failure.js'
-import { formatTable } from '../../../cli/layout/table.js'
-import { appendLine, errorAsSentence } from '../../../cli/text-files.js'
+import { openKeyring } from '../../../agent/disk/keyring-file.ts'
+import { formatKeyLine, generateKey } from '../../../agent/keys/keyring.ts'
+import { errorCodes, errorMessage } from '../../../base/error-details.ts'
+import { PRIVATE_FILE_MODE } from '../../../agent/disk/private-files.ts'
+import { withFileLock } from '../../common/cli/file-lock.ts'
+import { CommandFailure } from '../../../cli/failure.ts'
+import { formatTable } from '../../../cli/layout/table.ts'
+import { appendLine, errorAsSentence } from '../../../cli/text-files.ts'
 
 const KEYRING_HEADER = `# murmur keyring: use the same file for all agents of a cluster. The first key encrypts, and all
 # keys decrypt. Anyone who can read this file can join the cluster as a full member.

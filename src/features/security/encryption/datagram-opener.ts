@@ -2,9 +2,9 @@
  * Decrypts incoming datagrams and rejects replays. Faults are returned as codes instead of thrown,
  * and the cheapest checks run first. An invalid datagram never gets a response.
  */
-import { BoundedMap } from '../../../base/bounded-map.js'
-import { monotonic } from '../../../agent/system/clock.js'
-import { aeadOpen, TAG_BYTES } from './cipher.js'
+import { BoundedMap } from '../../../base/bounded-map.ts'
+import { monotonic } from '../../../agent/system/clock.ts'
+import { aeadOpen, TAG_BYTES } from './cipher.ts'
 import {
   COUNTER_OFFSET,
   DATAGRAM_HEADER_BYTES,
@@ -12,7 +12,7 @@ import {
   SESSION_OFFSET,
   SESSION_END,
   type ClusterKey,
-} from './session.js'
+} from './session.ts'
 
 /** The reasons to drop an encrypted datagram, for metrics and documentation. */
 export const DATAGRAM_FAULTS = {

@@ -6,35 +6,35 @@ import {
   ENCRYPTION_METADATA_KEY,
   NEXT_KEY_METADATA_KEY,
   type ReservedKey,
-} from '../../../base/metadata-keys.js'
-import { splitAddress } from '../../../base/address.js'
-import type { Address, Millis } from '../../../base/machine.js'
-import { createFinding, describeFinding } from '../../../reports/finding.js'
-import type { KeyMismatch } from '../../../reports/findings/security-findings.js'
+} from '../../../base/metadata-keys.ts'
+import { splitAddress } from '../../../base/address.ts'
+import type { Address, Millis } from '../../../base/machine.ts'
+import { createFinding, describeFinding } from '../../../reports/finding.ts'
+import type { KeyMismatch } from '../../../reports/findings/security-findings.ts'
 import {
   areKeyringsIncompatible,
   formatEncryptionState,
   findEncryptionState,
   type EncryptionState,
-} from '../../../reports/encryption-metadata.js'
-import type { Counter } from '../../../agent/system/counter.js'
-import { monotonic } from '../../../agent/system/clock.js'
-import type { Configuration } from '../../../agent/configuration/configuration.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { MemberView } from '../../../gossip/view.js'
-import { isExpectedBack } from '../../../gossip/role.js'
-import { errorMessage } from '../../../base/error-details.js'
-import type { OperatorError } from '../../../agent/failure.js'
-import { LastingConditions } from '../../../agent/events/lasting-conditions.js'
-import type { Log } from '../../../agent/events/log.js'
-import { isLivePeer, isFixedPeer } from '../../../agent/health/readiness.js'
-import { checkCipherAvailable } from './cipher.js'
-import { KeyringCipher } from './keyring-cipher.js'
-import { KeyRotation } from './key-rotation.js'
-import { renewSessionOnResume } from './session-renewal.js'
-import { watchKeyring, openKeyring, writeKeyring } from '../../../agent/disk/keyring-file.js'
-import { openLoopbackKey } from '../../../agent/disk/loopback-key.js'
-import { formatKeyLabel, type Keyring, type Mode } from '../../../agent/keys/keyring.js'
+} from '../../../reports/encryption-metadata.ts'
+import type { Counter } from '../../../agent/system/counter.ts'
+import { monotonic } from '../../../agent/system/clock.ts'
+import type { Configuration } from '../../../agent/configuration/configuration.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { MemberView } from '../../../gossip/view.ts'
+import { isExpectedBack } from '../../../gossip/role.ts'
+import { errorMessage } from '../../../base/error-details.ts'
+import type { OperatorError } from '../../../agent/failure.ts'
+import { LastingConditions } from '../../../agent/events/lasting-conditions.ts'
+import type { Log } from '../../../agent/events/log.ts'
+import { isLivePeer, isFixedPeer } from '../../../agent/health/readiness.ts'
+import { checkCipherAvailable } from './cipher.ts'
+import { KeyringCipher } from './keyring-cipher.ts'
+import { KeyRotation } from './key-rotation.ts'
+import { renewSessionOnResume } from './session-renewal.ts'
+import { watchKeyring, openKeyring, writeKeyring } from '../../../agent/disk/keyring-file.ts'
+import { openLoopbackKey } from '../../../agent/disk/loopback-key.ts'
+import { formatKeyLabel, type Keyring, type Mode } from '../../../agent/keys/keyring.ts'
 import {
   TRAFFIC_REJECTION_REASONS,
   REJECTION_METRICS,
@@ -42,11 +42,11 @@ import {
   TrafficRejections,
   type TrafficRejectionReason,
   type PeerRejections,
-} from './traffic-rejections.js'
-import { MismatchSenders } from './mismatch-senders.js'
-import type { Scope } from '../../../agent/system/scope.js'
-import type { Host, KeyProbeResult, TransportEncryption } from '../../../agent/feature.js'
-import { getConfiguredRole } from '../../../node/configured-role.js'
+} from './traffic-rejections.ts'
+import { MismatchSenders } from './mismatch-senders.ts'
+import type { Scope } from '../../../agent/system/scope.ts'
+import type { Host, KeyProbeResult, TransportEncryption } from '../../../agent/feature.ts'
+import { getConfiguredRole } from '../../../node/configured-role.ts'
 
 type EncryptionSettings = Pick<Configuration, 'keyring' | 'encryption' | 'cluster'> & {
   /** Whether the agent manages the keyring itself, and so may rewrite it. */

@@ -3,23 +3,23 @@
  * key labels and follows the agents' online key rotation, so it neither blocks a rotation nor is cut
  * off by one.
  */
-import { ENCRYPTION_METADATA_KEY } from '../../../base/metadata-keys.js'
-import { formatKeyLabel, type Keyring, type Mode } from '../../../agent/keys/keyring.js'
-import { formatEncryptionState } from '../../../reports/encryption-metadata.js'
+import { ENCRYPTION_METADATA_KEY } from '../../../base/metadata-keys.ts'
+import { formatKeyLabel, type Keyring, type Mode } from '../../../agent/keys/keyring.ts'
+import { formatEncryptionState } from '../../../reports/encryption-metadata.ts'
 import type {
   MemberEncryption,
   MemberEncryptionHost,
-} from '../../../membership/running-membership.js'
-import { checkCipherAvailable } from './cipher.js'
-import { KeyRotation } from './key-rotation.js'
-import { KeyringCipher } from './keyring-cipher.js'
-import { renewSessionOnResume } from './session-renewal.js'
+} from '../../../membership/running-membership.ts'
+import { checkCipherAvailable } from './cipher.ts'
+import { KeyRotation } from './key-rotation.ts'
+import { KeyringCipher } from './keyring-cipher.ts'
+import { renewSessionOnResume } from './session-renewal.ts'
 import {
   REJECTION_DESCRIPTIONS,
   TrafficRejections,
   type PeerRejections,
-} from './traffic-rejections.js'
-import type { Scope } from '../../../agent/system/scope.js'
+} from './traffic-rejections.ts'
+import type { Scope } from '../../../agent/system/scope.ts'
 
 export class InMemoryEncryption implements MemberEncryption {
   readonly cipher: KeyringCipher

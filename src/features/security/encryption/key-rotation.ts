@@ -12,12 +12,12 @@ import {
   KEY_OFFER_METADATA_KEY,
   findMetadataValue,
   type ReservedKey,
-} from '../../../base/metadata-keys.js'
-import type { Millis } from '../../../base/machine.js'
-import { isFailedGossipOnly } from '../../../gossip/gossip-only.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { GossipView, MemberView } from '../../../gossip/view.js'
-import { findEncryptionState } from '../../../reports/encryption-metadata.js'
+} from '../../../base/metadata-keys.ts'
+import type { Millis } from '../../../base/machine.ts'
+import { isFailedGossipOnly } from '../../../gossip/gossip-only.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { GossipView, MemberView } from '../../../gossip/view.ts'
+import { findEncryptionState } from '../../../reports/encryption-metadata.ts'
 import {
   deriveKey,
   KEY_BYTES,
@@ -25,8 +25,8 @@ import {
   createKey,
   type Key,
   type Keyring,
-} from '../../../agent/keys/keyring.js'
-import type { Scope, Timer } from '../../../agent/system/scope.js'
+} from '../../../agent/keys/keyring.ts'
+import type { Scope, Timer } from '../../../agent/system/scope.ts'
 
 const CIPHER = 'aes-256-gcm'
 /** Nonce and tag sizes of AES-GCM (RFC 5116, 5.2). */

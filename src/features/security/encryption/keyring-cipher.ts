@@ -5,19 +5,19 @@
  * longer allowed is destroyed.
  */
 import type { Socket } from 'node:net'
-import type { KeyProbeResult } from '../../../agent/feature.js'
-import type { Address, Millis } from '../../../base/machine.js'
-import { formatPeerAddress, type HostAndPort } from '../../../agent/net/endpoints.js'
+import type { KeyProbeResult } from '../../../agent/feature.ts'
+import type { Address, Millis } from '../../../base/machine.ts'
+import { formatPeerAddress, type HostAndPort } from '../../../agent/net/endpoints.ts'
 import {
   ENCRYPTED_MAGIC,
   STALE_SOCKET_EVENT,
   PLAINTEXT_CIPHER,
   type TransportCipher,
-} from '../../../agent/net/transport-cipher.js'
-import { errorCodes, errorMessage } from '../../../base/error-details.js'
-import { generateKey, type Key, type Keyring, type Mode } from '../../../agent/keys/keyring.js'
-import { DatagramOpener } from './datagram-opener.js'
-import type { TrafficRejections } from './traffic-rejections.js'
+} from '../../../agent/net/transport-cipher.ts'
+import { errorCodes, errorMessage } from '../../../base/error-details.ts'
+import { generateKey, type Key, type Keyring, type Mode } from '../../../agent/keys/keyring.ts'
+import { DatagramOpener } from './datagram-opener.ts'
+import type { TrafficRejections } from './traffic-rejections.ts'
 import {
   ClusterKey,
   COUNTER_OFFSET,
@@ -26,10 +26,10 @@ import {
   NONCE_OFFSET,
   SESSION_OFFSET,
   SESSION_END,
-} from './session.js'
-import { isTlsHandshake, TunnelAcceptor, connectTunnel } from './tunnels.js'
-import { wallTime } from '../../../agent/system/clock.js'
-import { aeadSeal } from './cipher.js'
+} from './session.ts'
+import { isTlsHandshake, TunnelAcceptor, connectTunnel } from './tunnels.ts'
+import { wallTime } from '../../../agent/system/clock.ts'
+import { aeadSeal } from './cipher.ts'
 
 /** How a connection is protected. A plaintext connection has no key. */
 interface ConnectionProtection {

@@ -1,11 +1,11 @@
 /** Whose address a message with another key came from. Nothing else in it can be trusted. */
-import { BoundedMap } from '../../../base/bounded-map.js'
-import type { Address, Millis } from '../../../base/machine.js'
-import { getLastKnownAddress, lookUpInView } from '../../../cluster/record/member-address.js'
-import { findSoleInitialMember, type RingRecord } from '../../../cluster/record/record.js'
-import { isReliedOn } from '../../../gossip/role.js'
-import type { GossipView } from '../../../gossip/view.js'
-import type { KeyMismatch } from '../../../reports/findings/security-findings.js'
+import { BoundedMap } from '../../../base/bounded-map.ts'
+import type { Address, Millis } from '../../../base/machine.ts'
+import { getLastKnownAddress, lookUpInView } from '../../../cluster/record/member-address.ts'
+import { findSoleInitialMember, type RingRecord } from '../../../cluster/record/record.ts'
+import { isReliedOn } from '../../../gossip/role.ts'
+import type { GossipView } from '../../../gossip/view.ts'
+import type { KeyMismatch } from '../../../reports/findings/security-findings.ts'
 
 /** As many as one report of rejections names. */
 const MAX_REMEMBERED_HOSTS = 32

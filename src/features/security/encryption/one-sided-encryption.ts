@@ -2,11 +2,11 @@
  * Diagnoses why two agents cannot communicate although their ports are open: only one of them has a
  * keyring.
  */
-import { splitAddress } from '../../../base/address.js'
-import type { Address, Millis } from '../../../base/machine.js'
-import type { KeyringOwner } from '../../../agent/health/connectivity-monitor.js'
-import { identifyNodeAt } from '../../../agent/net/identity-check.js'
-import { PLAINTEXT_CIPHER } from '../../../agent/net/transport-cipher.js'
+import { splitAddress } from '../../../base/address.ts'
+import type { Address, Millis } from '../../../base/machine.ts'
+import type { KeyringOwner } from '../../../agent/health/connectivity-monitor.ts'
+import { identifyNodeAt } from '../../../agent/net/identity-check.ts'
+import { PLAINTEXT_CIPHER } from '../../../agent/net/transport-cipher.ts'
 
 const HANDSHAKE_TIMEOUT_MS: Millis = 5000
 
@@ -32,6 +32,6 @@ export async function detectOneSidedEncryption(
   }
   // An agent with a keyring rejects a random key with a TLS alert. One without just closes the
   // connection.
-  const { isPeerEncrypted } = await import('./keyring-cipher.js')
+  const { isPeerEncrypted } = await import('./keyring-cipher.ts')
   return (await isPeerEncrypted(to, cluster, HANDSHAKE_TIMEOUT_MS)) ? 'the seed' : undefined
 }

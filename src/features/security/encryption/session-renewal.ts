@@ -2,8 +2,8 @@
  * Starts new encryption sessions when the process receives SIGCONT. A process that is restored from
  * a memory snapshot receives that signal, and would otherwise reuse nonces.
  */
-import type { KeyringCipher } from './keyring-cipher.js'
-import type { Scope } from '../../../agent/system/scope.js'
+import type { KeyringCipher } from './keyring-cipher.ts'
+import type { Scope } from '../../../agent/system/scope.ts'
 
 /**
  * The ciphers in this process. They share one signal listener, because Node warns about more than

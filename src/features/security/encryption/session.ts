@@ -10,8 +10,8 @@
  */
 import { createHmac, createSecretKey, randomBytes, timingSafeEqual } from 'node:crypto'
 import type { KeyObject } from 'node:crypto'
-import { deriveKey, type Key } from '../../../agent/keys/keyring.js'
-import { LOOPBACK_KEY_ID } from '../../../reports/encryption-metadata.js'
+import { deriveKey, type Key } from '../../../agent/keys/keyring.ts'
+import { LOOPBACK_KEY_ID } from '../../../reports/encryption-metadata.ts'
 
 export const SESSION_OFFSET = 2
 /** The end of the session ID in the header. Two zero bytes follow, to pad the nonce. */

@@ -2,12 +2,12 @@
  * Counts rejected datagrams and connections by reason. Senders get no response. Rejections are
  * reported once a minute, grouped by address, so that a flood cannot fill the log.
  */
-import type { Address, Millis } from '../../../base/machine.js'
-import { monotonic } from '../../../agent/system/clock.js'
-import type { MetricName } from '../../../agent/system/metric-definitions.js'
-import { DATAGRAM_FAULTS, type DatagramFault } from './datagram-opener.js'
-import type { TunnelFault } from './tunnels.js'
-import type { Scope, Timer } from '../../../agent/system/scope.js'
+import type { Address, Millis } from '../../../base/machine.ts'
+import { monotonic } from '../../../agent/system/clock.ts'
+import type { MetricName } from '../../../agent/system/metric-definitions.ts'
+import { DATAGRAM_FAULTS, type DatagramFault } from './datagram-opener.ts'
+import type { TunnelFault } from './tunnels.ts'
+import type { Scope, Timer } from '../../../agent/system/scope.ts'
 
 export type TrafficRejectionReason =
   DatagramFault | 'plain' | `tunnel.${TunnelFault | 'plain' | 'denied'}`

@@ -10,9 +10,9 @@ import { constants } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { connect, createSecureContext, TLSSocket } from 'node:tls'
 import type { TLSSocketOptions, TlsOptions } from 'node:tls'
-import type { HostAndPort } from '../../../agent/net/endpoints.js'
-import { errorCodes } from '../../../base/error-details.js'
-import type { ClusterKey } from './session.js'
+import type { HostAndPort } from '../../../agent/net/endpoints.ts'
+import { errorCodes } from '../../../base/error-details.ts'
+import type { ClusterKey } from './session.ts'
 
 /** The first byte of a TLS connection. A gossip frame begins with 0, and data RPC with `M`. */
 const TLS_HANDSHAKE_BYTE = 0x16

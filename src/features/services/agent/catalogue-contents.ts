@@ -1,9 +1,9 @@
 /** The lookups of the catalogue for one state of its members. Each list is built when first needed. */
-import { splitAddress } from '../../../base/address.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { SELF } from '../../../gossip/table/members.js'
-import type { DetailedServiceInstance } from '../../../reports/service-metadata.js'
-import type { CatalogueMember, CatalogueMembers, CatalogueNode } from './catalogue-members.js'
+import { splitAddress } from '../../../base/address.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { SELF } from '../../../gossip/table/members.ts'
+import type { DetailedServiceInstance } from '../../../reports/service-metadata.ts'
+import type { CatalogueMember, CatalogueMembers, CatalogueNode } from './catalogue-members.ts'
 
 export class CatalogueContents {
   readonly members: CatalogueMembers

@@ -3,16 +3,16 @@ import {
   findMetadataValue,
   SERVICES_METADATA_KEY,
   UNHEALTHY_SERVICES_METADATA_KEY,
-} from '../../../base/metadata-keys.js'
-import { hasSameItems } from '../../../base/same-items.js'
-import { buildHostView } from '../../../gossip/build-view.js'
-import { SELF, type MemberIndex, type ReadonlyMemberTable } from '../../../gossip/table/members.js'
-import type { MemberView } from '../../../gossip/view.js'
+} from '../../../base/metadata-keys.ts'
+import { hasSameItems } from '../../../base/same-items.ts'
+import { buildHostView } from '../../../gossip/build-view.ts'
+import { SELF, type MemberIndex, type ReadonlyMemberTable } from '../../../gossip/table/members.ts'
+import type { MemberView } from '../../../gossip/view.ts'
 import {
   getMemberHealth,
   listMemberServices,
   type DetailedServiceInstance,
-} from '../../../reports/service-metadata.js'
+} from '../../../reports/service-metadata.ts'
 
 /** A member that has not left or been removed. */
 export interface CatalogueNode extends Pick<

@@ -1,9 +1,9 @@
 /** The status of one health check, derived from its consecutive results. */
-import type { Millis } from '../../../base/machine.js'
-import type { TextSource } from '../../../reports/check-output.js'
-import type { CheckStatus } from '../../../reports/service-metadata.js'
-import type { CheckPolicy } from './registration.js'
-import { errorMessage } from '../../../base/error-details.js'
+import type { Millis } from '../../../base/machine.ts'
+import type { TextSource } from '../../../reports/check-output.ts'
+import type { CheckStatus } from '../../../reports/service-metadata.ts'
+import type { CheckPolicy } from './registration.ts'
+import { errorMessage } from '../../../base/error-details.ts'
 
 export interface CheckResult extends TextSource {
   readonly status: CheckStatus

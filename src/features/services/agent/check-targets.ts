@@ -6,9 +6,9 @@
 import type { LookupAddress } from 'node:dns'
 import { lookup } from 'node:dns/promises'
 import { BlockList, isIPv6 } from 'node:net'
-import { OperatorError } from '../../../agent/failure.js'
-import { isLocalAddress } from '../../../agent/net/advertised-address.js'
-import { msg, setting } from '../../../base/message.js'
+import { OperatorError } from '../../../agent/failure.ts'
+import { isLocalAddress } from '../../../agent/net/advertised-address.ts'
+import { msg, setting } from '../../../base/message.ts'
 
 /** A connection to one of these reaches this host. */
 const UNSPECIFIED_ADDRESSES = ['0.0.0.0', '::']

@@ -4,9 +4,9 @@
  * reconnecting fails.
  */
 import { connect, type Socket } from 'node:net'
-import type { Millis } from '../../../base/machine.js'
-import { errorMessage } from '../../../base/error-details.js'
-import type { Scope } from '../../../agent/system/scope.js'
+import type { Millis } from '../../../base/machine.ts'
+import { errorMessage } from '../../../base/error-details.ts'
+import type { Scope } from '../../../agent/system/scope.ts'
 
 /** If the server closes a connection within this time, the next one is delayed by as much. */
 const SHORT_LIVED_MS: Millis = 1000

@@ -1,10 +1,10 @@
 /** Schedules one health check: polls its probe, or expires its TTL. */
-import { monotonic } from '../../../agent/system/clock.js'
-import { redactSecrets } from '../../../base/secrets.js'
-import { CheckState, type CheckResult, toFailedResult } from './check-state.js'
-import type { CheckTargets } from './check-targets.js'
-import type { CheckDefinition } from './registration.js'
-import { NO_WAIT, type Scope } from '../../../agent/system/scope.js'
+import { monotonic } from '../../../agent/system/clock.ts'
+import { redactSecrets } from '../../../base/secrets.ts'
+import { CheckState, type CheckResult, toFailedResult } from './check-state.ts'
+import type { CheckTargets } from './check-targets.ts'
+import type { CheckDefinition } from './registration.ts'
+import { NO_WAIT, type Scope } from '../../../agent/system/scope.ts'
 
 type PolledProbe = Exclude<CheckDefinition['probe'], { type: 'ttl' }>
 
@@ -82,7 +82,7 @@ export class HealthCheck {
 
   /** The probes are imported lazily, because most services have no check. */
   private async runProbe(probe: PolledProbe, signal: AbortSignal): Promise<CheckResult> {
-    const { checkCommand, checkHttp, checkTcp } = await import('./probes.js')
+    const { checkCommand, checkHttp, checkTcp } = await import('./probes.ts')
     const options = { timeoutMs: this.definition.timeoutMs, signal }
     switch (probe.type) {
       case 'http':

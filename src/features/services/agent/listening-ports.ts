@@ -5,8 +5,8 @@
  */
 import { closeSync, openSync, readFileSync, readSync } from 'node:fs'
 import { isIPv4 } from 'node:net'
-import { parseSocketRows, PROC_NET_DIR } from '../../../agent/net/proc-net.js'
-import type { Millis } from '../../../base/machine.js'
+import { parseSocketRows, PROC_NET_DIR } from '../../../agent/net/proc-net.ts'
+import type { Millis } from '../../../base/machine.ts'
 
 const STATE_LISTEN = 10
 /** Half-open connections are listed among the listening sockets. */

@@ -5,12 +5,12 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { tryParseJson } from '../../../base/json.js'
-import { errorCodes, errorMessage } from '../../../base/error-details.js'
-import { dictionary } from '../../../client/common-schemas.js'
-import { requestSchemas } from '../../../client/request-schemas.js'
-import { replaceFile } from '../../../agent/disk/atomic-file.js'
-import { NamedCheck, type ServiceRegistration } from './registration.js'
+import { tryParseJson } from '../../../base/json.ts'
+import { errorCodes, errorMessage } from '../../../base/error-details.ts'
+import { dictionary } from '../../../client/common-schemas.ts'
+import { requestSchemas } from '../../../client/request-schemas.ts'
+import { replaceFile } from '../../../agent/disk/atomic-file.ts'
+import { NamedCheck, type ServiceRegistration } from './registration.ts'
 
 /**
  * Excludes `command`, which only the agent's own settings may specify. Names, ports, tags and

@@ -10,15 +10,15 @@
  * connection to the port open, unless the service has a script or TTL check.
  */
 import { isIPv4 } from 'node:net'
-import type { Millis } from '../../../base/machine.js'
-import { ConnectionMonitor } from './connection-monitor.js'
+import type { Millis } from '../../../base/machine.ts'
+import { ConnectionMonitor } from './connection-monitor.ts'
 import {
   findListeningSockets,
   getListenAddresses,
   isUdpPortBound,
   type PortTable,
-} from './listening-ports.js'
-import type { Scope } from '../../../agent/system/scope.js'
+} from './listening-ports.ts'
+import type { Scope } from '../../../agent/system/scope.ts'
 
 /** Delays after a failed connection attempt. With a port table, connecting is only a fallback. */
 const RETRY_DELAY_MS: Millis = 500

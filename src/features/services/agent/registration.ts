@@ -1,9 +1,9 @@
 /** What an agent needs to know to monitor a service: its definition and its health checks. */
 import * as v from 'valibot'
-import type { ServiceSetting } from '../../../agent/configuration/service-setting.js'
-import { joinAddress } from '../../../base/address.js'
-import type { Millis } from '../../../base/machine.js'
-import type { PublishedService, ServiceOptions } from '../../../reports/service-metadata.js'
+import type { ServiceSetting } from '../../../agent/configuration/service-setting.ts'
+import { joinAddress } from '../../../base/address.ts'
+import type { Millis } from '../../../base/machine.ts'
+import type { PublishedService, ServiceOptions } from '../../../reports/service-metadata.ts'
 
 const HttpProbe = v.object({
   type: v.literal('http'),

@@ -1,13 +1,13 @@
 /** The `/v1/services` routes: list, register and deregister services, and report their health. */
-import { joinAddress } from '../../../base/address.js'
-import { formatList } from '../../../base/format-list.js'
-import { command, msg } from '../../../base/message.js'
-import type { ServiceInstance } from '../../../reports/service-metadata.js'
-import { OperatorError } from '../../../agent/failure.js'
-import { HttpResponse } from '../../../agent/api/http-response.js'
-import type { Handlers } from '../../../agent/api/route-handler.js'
-import { errorResponse, unsynchronizedResponse } from '../../../agent/api/error-response.js'
-import type { ServiceSources } from './services.js'
+import { joinAddress } from '../../../base/address.ts'
+import { formatList } from '../../../base/format-list.ts'
+import { command, msg } from '../../../base/message.ts'
+import type { ServiceInstance } from '../../../reports/service-metadata.ts'
+import { OperatorError } from '../../../agent/failure.ts'
+import { HttpResponse } from '../../../agent/api/http-response.ts'
+import type { Handlers } from '../../../agent/api/route-handler.ts'
+import { errorResponse, unsynchronizedResponse } from '../../../agent/api/error-response.ts'
+import type { ServiceSources } from './services.ts'
 
 type ServiceRoute = Extract<keyof Handlers, `${string} /v1/services${string}`>
 

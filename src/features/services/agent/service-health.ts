@@ -3,7 +3,7 @@
  * Recovery is delayed more and more for a flapping service, so that it does not keep the whole
  * cluster busy.
  */
-import { NEVER, type Millis } from '../../../base/machine.js'
+import { NEVER, type Millis } from '../../../base/machine.ts'
 
 /**
  * How long a service must stay healthy before it is up, indexed by its recent outages. The first

@@ -1,13 +1,13 @@
 /** The limits on the number and size of one agent's services. */
-import { OperatorError } from '../../../agent/failure.js'
-import { utf8Length } from '../../../base/utf8.js'
-import { MAX_METADATA_VALUE_BYTES } from '../../../gossip/wire/member-update.js'
+import { OperatorError } from '../../../agent/failure.ts'
+import { utf8Length } from '../../../base/utf8.ts'
+import { MAX_METADATA_VALUE_BYTES } from '../../../gossip/wire/member-update.ts'
 import {
   canPublishServices,
   MAX_SERVICE_TEXT_BYTES,
   MAX_SERVICES,
   type PublishedService,
-} from '../../../reports/service-metadata.js'
+} from '../../../reports/service-metadata.ts'
 
 /**
  * @param quota the bytes of metadata that the agent may publish

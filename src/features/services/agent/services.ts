@@ -7,33 +7,33 @@ import {
   SERVICES_METADATA_KEY,
   UNHEALTHY_SERVICES_METADATA_KEY,
   type ReservedKey,
-} from '../../../base/metadata-keys.js'
-import { markAgentText } from '../../../reports/check-output.js'
-import { createFinding } from '../../../reports/finding.js'
-import { splitAddress } from '../../../base/address.js'
-import type { Address, Millis } from '../../../base/machine.js'
-import { errorMessage } from '../../../base/error-details.js'
+} from '../../../base/metadata-keys.ts'
+import { markAgentText } from '../../../reports/check-output.ts'
+import { createFinding } from '../../../reports/finding.ts'
+import { splitAddress } from '../../../base/address.ts'
+import type { Address, Millis } from '../../../base/machine.ts'
+import { errorMessage } from '../../../base/error-details.ts'
 import {
   SERVICE_DRAIN_DELAY_MS,
   MAX_SERVICES,
   encodeServices,
   type PublishedService,
   type UnhealthyService,
-} from '../../../reports/service-metadata.js'
-import { OperatorError } from '../../../agent/failure.js'
-import type { FindingReporter } from '../../../agent/health/local-findings.js'
-import { isLocalAddress } from '../../../agent/net/advertised-address.js'
-import { monotonic } from '../../../agent/system/clock.js'
-import type { Catalogue } from './catalogue.js'
-import type { CheckResult } from './check-state.js'
-import type { CheckTargets } from './check-targets.js'
-import { HealthPublisher } from './health-publisher.js'
-import { listChecks, toPublishedService, type ServiceRegistration } from './registration.js'
-import type { PersistedServices } from './persisted-services.js'
-import { ListeningPorts, type PortTable } from './listening-ports.js'
-import { checkServiceLimits, getMetadataBudget } from './service-limits.js'
-import { WatchedService, type ReportedStatus } from './watched-service.js'
-import type { Scope } from '../../../agent/system/scope.js'
+} from '../../../reports/service-metadata.ts'
+import { OperatorError } from '../../../agent/failure.ts'
+import type { FindingReporter } from '../../../agent/health/local-findings.ts'
+import { isLocalAddress } from '../../../agent/net/advertised-address.ts'
+import { monotonic } from '../../../agent/system/clock.ts'
+import type { Catalogue } from './catalogue.ts'
+import type { CheckResult } from './check-state.ts'
+import type { CheckTargets } from './check-targets.ts'
+import { HealthPublisher } from './health-publisher.ts'
+import { listChecks, toPublishedService, type ServiceRegistration } from './registration.ts'
+import type { PersistedServices } from './persisted-services.ts'
+import { ListeningPorts, type PortTable } from './listening-ports.ts'
+import { checkServiceLimits, getMetadataBudget } from './service-limits.ts'
+import { WatchedService, type ReportedStatus } from './watched-service.ts'
+import type { Scope } from '../../../agent/system/scope.ts'
 
 const PORT_POLL_INTERVAL_MS: Millis = 100
 /**

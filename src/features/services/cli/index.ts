@@ -1,12 +1,12 @@
 /** `murmur services` and `murmur service`: their names, flags and examples. */
 import type { Command } from 'commander'
-import type { CommandContext } from '../../../cli/command-context.js'
-import type { FeatureCommands } from '../../../cli/feature-commands.js'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import type { FeatureCommands } from '../../../cli/feature-commands.ts'
 import {
   defineQueryCommand,
   rejectEmptyApi,
   type QueryOptions,
-} from '../../../cli/query-options.js'
+} from '../../../cli/query-options.ts'
 
 const INSTANCE_ID_HELP = 'the instance ID: NAME:PORT, unless another was set at registration'
 
@@ -20,7 +20,7 @@ function addServiceCommands(program: Command, context: CommandContext): void {
     .addHelpText('after', SERVICES_NOTES)
     .action(
       async (name: string | undefined, options: QueryOptions & { tag?: string; watch?: true }) => {
-        const { listServices } = await import('./services.js')
+        const { listServices } = await import('./services.ts')
         await listServices(name, options, context)
       },
     )
@@ -31,7 +31,7 @@ function addServiceCommands(program: Command, context: CommandContext): void {
   defineQueryCommand(service, 'add', 'register a service instance with the agent')
     .argument('<service...>', "NAME:PORT, followed by checks and tags as for the agent's --service")
     .action(async (args: string[], options: QueryOptions) => {
-      const { addService } = await import('./services.js')
+      const { addService } = await import('./services.ts')
       await addService(args, options, context)
     })
   const actions = {
@@ -43,7 +43,7 @@ function addServiceCommands(program: Command, context: CommandContext): void {
     const command = defineQueryCommand(service, action, actions[action])
       .argument('<id>', INSTANCE_ID_HELP)
       .action(async (id: string, options: QueryOptions) => {
-        const { applyServiceAction } = await import('./services.js')
+        const { applyServiceAction } = await import('./services.ts')
         await applyServiceAction(action, id, options, context)
       })
     if (action !== 'resume') rejectEmptyApi(command)

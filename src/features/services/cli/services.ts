@@ -2,30 +2,30 @@
  * Implements `murmur services` and `murmur service`, which list and manage the service instances
  * registered with agents.
  */
-import { command, msg, renderMessage } from '../../../base/message.js'
+import { command, msg, renderMessage } from '../../../base/message.ts'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { compareNatural } from '../../../base/natural-order.js'
-import { escapeDeep, escapeText } from '../../../base/escape-text.js'
-import type { ServiceEntry } from '../../../client/response-schemas.js'
-import { SERVICE_DRAIN_DELAY_MS } from '../../../reports/service-metadata.js'
-import type { QueryOptions } from '../../../cli/query-options.js'
-import { callAgent, shortUrl } from '../../../cli/client/api.js'
-import { followUntilStopped, MISSED_EVENTS_WARNING } from '../../../cli/client/follow.js'
+import { compareNatural } from '../../../base/natural-order.ts'
+import { escapeDeep, escapeText } from '../../../base/escape-text.ts'
+import type { ServiceEntry } from '../../../client/response-schemas.ts'
+import { SERVICE_DRAIN_DELAY_MS } from '../../../reports/service-metadata.ts'
+import type { QueryOptions } from '../../../cli/query-options.ts'
+import { callAgent, shortUrl } from '../../../cli/client/api.ts'
+import { followUntilStopped, MISSED_EVENTS_WARNING } from '../../../cli/client/follow.ts'
 import {
   createColours,
   type Colours,
   type CommandContext,
   printLine,
-} from '../../../cli/command-context.js'
-import { CommandFailure, usageError } from '../../../cli/failure.js'
-import { formatEventLine } from '../../../cli/layout/event.js'
-import { parseDisplayEvent } from '../../../cli/layout/event-text.js'
-import { formatTable } from '../../../cli/layout/table.js'
-import { resolveTargetUrl } from '../../../cli/client/target.js'
+} from '../../../cli/command-context.ts'
+import { CommandFailure, usageError } from '../../../cli/failure.ts'
+import { formatEventLine } from '../../../cli/layout/event.ts'
+import { parseDisplayEvent } from '../../../cli/layout/event-text.ts'
+import { formatTable } from '../../../cli/layout/table.ts'
+import { resolveTargetUrl } from '../../../cli/client/target.ts'
 import {
   getDefaultServiceId,
   parseServiceSetting,
-} from '../../../agent/configuration/service-setting.js'
+} from '../../../agent/configuration/service-setting.ts'
 
 const LIST_RETRY_MS = 1000
 

@@ -3,12 +3,12 @@
  * redirects and is retried if it was certainly not executed. A request that may have been executed
  * is retried only if the application marks it as repeatable.
  */
-import type { Millis } from '../../../base/machine.js'
-import { RpcError } from '../../../base/rpc.js'
-import type { HostId } from '../../../gossip/identity.js'
-import { warnOnce } from '../../../base/warn-once.js'
-import type { ShareReply } from './share-messages.js'
-import { ShareError } from './share-error.js'
+import type { Millis } from '../../../base/machine.ts'
+import { RpcError } from '../../../base/rpc.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import { warnOnce } from '../../../base/warn-once.ts'
+import type { ShareReply } from './share-messages.ts'
+import { ShareError } from './share-error.ts'
 
 /** Timeout and retry options for a request to a shard owner. */
 export interface AskOptions {

@@ -2,9 +2,9 @@
  * Manages the shared groups that the local application has joined: publishes them in gossip
  * metadata, tracks the other participants, and routes requests between participants.
  */
-import { SHARES_METADATA_KEY, type ReservedKey } from '../../../base/metadata-keys.js'
-import type { Address, Millis } from '../../../base/machine.js'
-import { RpcError, type Service } from '../../../base/rpc.js'
+import { SHARES_METADATA_KEY, type ReservedKey } from '../../../base/metadata-keys.ts'
+import type { Address, Millis } from '../../../base/machine.ts'
+import { RpcError, type Service } from '../../../base/rpc.ts'
 import {
   MAX_SHARED_GROUPS,
   isValidShardCount,
@@ -12,22 +12,22 @@ import {
   decodeGroupMemberships,
   encodeGroupMemberships,
   type GroupMembership,
-} from './shard-assignment.js'
-import { MAX_NAME_BYTES, type HostId } from '../../../gossip/identity.js'
-import type { Ring } from '../../../ring/ring.js'
-import type { ApplicationRpc } from '../../channels/agent/application-rpc.js'
-import type { EmittedEvent } from '../../../agent/events/event-types.js'
-import { validateLockName } from '../../locks/agent/locks.js'
+} from './shard-assignment.ts'
+import { MAX_NAME_BYTES, type HostId } from '../../../gossip/identity.ts'
+import type { Ring } from '../../../ring/ring.ts'
+import type { ApplicationRpc } from '../../channels/agent/application-rpc.ts'
+import type { EmittedEvent } from '../../../agent/events/event-types.ts'
+import { validateLockName } from '../../locks/agent/locks.ts'
 import {
   decodeShareRequest,
   decodeShareReply,
   encodeShareRequest,
   encodeShareReply,
-} from './share-messages.js'
-import type { ShareRequest, ShareReply } from './share-messages.js'
-import { ShareError } from './share-error.js'
-import { SharedGroup, type GroupHost, type Share, type ShareOptions } from './shared-group.js'
-import type { Scope, Timer } from '../../../agent/system/scope.js'
+} from './share-messages.ts'
+import type { ShareRequest, ShareReply } from './share-messages.ts'
+import { ShareError } from './share-error.ts'
+import { SharedGroup, type GroupHost, type Share, type ShareOptions } from './shared-group.ts'
+import type { Scope, Timer } from '../../../agent/system/scope.ts'
 
 /** The RPC prefix of this service, and its only method. */
 const RPC_SERVICE_NAME = 'share'

@@ -8,20 +8,20 @@
  * Every wait for a callback has a deadline, after which the shard goes on as if the callback had
  * failed. The callback cannot be cancelled, so only the fencing token stops its late writes.
  */
-import type { Millis } from '../../../base/machine.js'
-import type { ServiceClock } from '../../../base/timers.js'
+import type { Millis } from '../../../base/machine.ts'
+import type { ServiceClock } from '../../../base/timers.ts'
 import {
   Condition,
   deferred,
   sleepUnlessAborted,
   type Deferred,
-} from '../../../agent/system/deferred.js'
-import { errorMessage } from '../../../base/error-details.js'
-import { WORK_STOP_MS } from '../../../cluster/lock-durations.js'
-import { CALLBACK_TIMEOUT_MS } from '../../locks/agent/lead.js'
-import { LockError } from '../../locks/agent/lock-error.js'
-import type { GrantedLock } from '../../locks/agent/lock-handle.js'
-import type { ShareReply } from './share-messages.js'
+} from '../../../agent/system/deferred.ts'
+import { errorMessage } from '../../../base/error-details.ts'
+import { WORK_STOP_MS } from '../../../cluster/lock-durations.ts'
+import { CALLBACK_TIMEOUT_MS } from '../../locks/agent/lead.ts'
+import { LockError } from '../../locks/agent/lock-error.ts'
+import type { GrantedLock } from '../../locks/agent/lock-handle.ts'
+import type { ShareReply } from './share-messages.ts'
 
 /** One period during which this instance owns a shard. */
 export interface ShardLease {

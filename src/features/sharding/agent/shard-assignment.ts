@@ -9,12 +9,12 @@
  * Without the bound, one of three participants could get half of 16 shards. The price is that a
  * join or leave also moves a few shards between other participants.
  */
-import { decodePrefix, checked, list, struct, type Infer } from '../../../base/codec.js'
-import { scramble } from '../../../base/random.js'
-import type { Member } from '../../../ring/member.js'
-import type { Ring } from '../../../ring/ring.js'
-import { tokenInto } from '../../../ring/token.js'
-import { isStrictlyAscending, count, name, tryEncode } from '../../../cluster/record/fields.js'
+import { decodePrefix, checked, list, struct, type Infer } from '../../../base/codec.ts'
+import { scramble } from '../../../base/random.ts'
+import type { Member } from '../../../ring/member.ts'
+import type { Ring } from '../../../ring/ring.ts'
+import { tokenInto } from '../../../ring/token.ts'
+import { isStrictlyAscending, count, name, tryEncode } from '../../../cluster/record/fields.ts'
 
 /** Maximum number of shards in a group. Each shard needs one lock. */
 export const MAX_SHARDS = 4096

@@ -1,6 +1,6 @@
 /** Errors of shared groups, each with advice for the application on what to do next. */
-import { msg, setting } from '../../../base/message.js'
-import { AdvisedError, type AdviceByCode } from '../../../agent/advised-error.js'
+import { msg, setting } from '../../../base/message.ts'
+import { AdvisedError, type AdviceByCode } from '../../../agent/advised-error.ts'
 
 const ADVICE_BY_CODE = {
   'share.parts': [false, 'Set `parts` to the same number in every instance of the group.'],

@@ -9,10 +9,10 @@ import {
   union,
   varint,
   type Infer,
-} from '../../../base/codec.js'
-import { utf8Length } from '../../../base/utf8.js'
-import { MAX_RPC_PAYLOAD_BYTES } from '../../../base/rpc.js'
-import { MAX_NAME_BYTES } from '../../../gossip/identity.js'
+} from '../../../base/codec.ts'
+import { utf8Length } from '../../../base/utf8.ts'
+import { MAX_RPC_PAYLOAD_BYTES } from '../../../base/rpc.ts'
+import { MAX_NAME_BYTES } from '../../../gossip/identity.ts'
 
 /** Maximum key length, in bytes of UTF-8. */
 export const MAX_SHARE_KEY_BYTES = 4096

@@ -4,26 +4,26 @@
  *
  * The public API calls a shard a `part`.
  */
-import type { Address, Millis } from '../../../base/machine.js'
-import { RpcError } from '../../../base/rpc.js'
-import { withTimeout, type ServiceClock } from '../../../base/timers.js'
-import { NO_OWNER, assignShards, computeShard } from './shard-assignment.js'
-import type { HostId } from '../../../gossip/identity.js'
-import type { Ring } from '../../../ring/ring.js'
-import type { ProgramNode } from '../../../agent/key-owners.js'
-import { Condition } from '../../../agent/system/deferred.js'
-import { describeValue, isUint8Array } from '../../../base/describe-value.js'
-import { errorMessage } from '../../../base/error-details.js'
-import type { AgentLocks } from '../../locks/agent/locks.js'
+import type { Address, Millis } from '../../../base/machine.ts'
+import { RpcError } from '../../../base/rpc.ts'
+import { withTimeout, type ServiceClock } from '../../../base/timers.ts'
+import { NO_OWNER, assignShards, computeShard } from './shard-assignment.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+import type { Ring } from '../../../ring/ring.ts'
+import type { ProgramNode } from '../../../agent/key-owners.ts'
+import { Condition } from '../../../agent/system/deferred.ts'
+import { describeValue, isUint8Array } from '../../../base/describe-value.ts'
+import { errorMessage } from '../../../base/error-details.ts'
+import type { AgentLocks } from '../../locks/agent/locks.ts'
 import {
   MAX_SHARE_PAYLOAD_BYTES,
   MAX_SHARE_KEY_BYTES,
   type ShareRequest,
   type ShareReply,
-} from './share-messages.js'
-import { ShareError } from './share-error.js'
-import { type AskOptions, forwardToOwner } from './forwarding.js'
-import { type ShardLease, LocalShard, SHORT_ANSWER_TIMEOUT_MS } from './local-shard.js'
+} from './share-messages.ts'
+import { ShareError } from './share-error.ts'
+import { type AskOptions, forwardToOwner } from './forwarding.ts'
+import { type ShardLease, LocalShard, SHORT_ANSWER_TIMEOUT_MS } from './local-shard.ts'
 
 /** The shard count and the callbacks with which an application joins a group. */
 export interface ShareOptions {

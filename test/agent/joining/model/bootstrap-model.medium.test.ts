@@ -1,8 +1,8 @@
 /** Programs that are meant to share a ring never run in two, and an ordinary start ends with one. */
 import { expect, test } from '@jest/globals'
-import { sample } from '../../../harness/soak.js'
-import { drawCase } from './draw.js'
-import { Machines, type Defect, type Process } from './machines.js'
+import { sample } from '../../../harness/soak.ts'
+import { drawCase } from './draw.ts'
+import { Machines, type Defect, type Process } from './machines.ts'
 
 const SEEDS = Array.from({ length: sample(10_000, 1500) }, (_, index) => index + 1)
 /** The search ends at its first find. The rarest defect shows in about one of 3,000 cases. */

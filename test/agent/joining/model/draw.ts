@@ -1,5 +1,5 @@
 /** Draws a few programs on two hosts, and what their operators do to them. */
-import { Random } from '../../../../src/base/random.js'
+import { Random } from '../../../../src/base/random.ts'
 
 export interface Program {
   readonly host: 'a' | 'b'

@@ -2,11 +2,11 @@
  * Hosts, homes, directories and processes, as far as they decide who bootstraps a ring. The model supplies
  * what an agent would see. The product chooses the directory, derives the facts and gives the verdict.
  */
-import { chooseDirectory, type Directory } from '../../../../src/agent/joining/local-directories.js'
-import { listMarkNames, type Registration } from '../../../../src/agent/joining/local-identity.js'
-import * as neighbours from '../../../../src/agent/joining/neighbours.js'
-import { judgeBootstrap, type FactKind } from '../../../../src/cluster/bootstrap-verdict.js'
-import type { Account, Case, Program, Step } from './draw.js'
+import { chooseDirectory, type Directory } from '../../../../src/agent/joining/local-directories.ts'
+import { listMarkNames, type Registration } from '../../../../src/agent/joining/local-identity.ts'
+import * as neighbours from '../../../../src/agent/joining/neighbours.ts'
+import { judgeBootstrap, type FactKind } from '../../../../src/cluster/bootstrap-verdict.ts'
+import type { Account, Case, Program, Step } from './draw.ts'
 
 interface Disk {
   readonly owner: number

@@ -3,19 +3,19 @@
  */
 // Imported up front, because on a busy machine a lazy import takes longer than a command's request
 // timeout.
-import '../../../../src/agent/api/changes.js'
-import { openApi } from '../../../../src/agent/api/server.js'
-import { getStepCommand, type AdvisedStep } from '../../../../src/base/advice.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { runCli } from '../../../../src/cli/run.js'
-import { diagnose } from '../../../../src/features/doctor/core/doctor.js'
-import type { Finding } from '../../../../src/reports/finding.js'
-import type { VirtualHost } from '../../../../simulations/engine/host.js'
-import type { World } from '../../../../simulations/engine/world.js'
-import { FakeContext } from '../../../cli/fake-context.js'
-import { getGossipView } from '../../../gossip/simulated/cluster-helpers.js'
-import { createVirtualAgentSources } from '../../../agent/virtual-agent.js'
-import { runCheck } from './runbook-commands.js'
+import '../../../../src/agent/api/changes.ts'
+import { openApi } from '../../../../src/agent/api/server.ts'
+import { getStepCommand, type AdvisedStep } from '../../../../src/base/advice.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { runCli } from '../../../../src/cli/run.ts'
+import { diagnose } from '../../../../src/features/doctor/core/doctor.ts'
+import type { Finding } from '../../../../src/reports/finding.ts'
+import type { VirtualHost } from '../../../../simulations/engine/host.ts'
+import type { World } from '../../../../simulations/engine/world.ts'
+import { FakeContext } from '../../../cli/fake-context.ts'
+import { getGossipView } from '../../../gossip/simulated/cluster-helpers.ts'
+import { createVirtualAgentSources } from '../../../agent/virtual-agent.ts'
+import { runCheck } from './runbook-commands.ts'
 
 /** The wall time at the beginning of the virtual world, in epoch milliseconds. */
 const WORLD_START_MS = 1_700_000_000_000

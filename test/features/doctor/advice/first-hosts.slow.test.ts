@@ -3,12 +3,12 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { runCli } from '../../../../src/cli/run.js'
-import type { Agent } from '../../../../src/compose/agent.js'
-import { FakeContext } from '../../../cli/fake-context.js'
-import { nth } from '../../../gossip/simulated/cluster-helpers.js'
-import { freeAddress } from '../../../harness/ports.js'
-import { until } from '../../../harness/until.js'
+import { runCli } from '../../../../src/cli/run.ts'
+import type { Agent } from '../../../../src/compose/agent.ts'
+import { FakeContext } from '../../../cli/fake-context.ts'
+import { nth } from '../../../gossip/simulated/cluster-helpers.ts'
+import { freeAddress } from '../../../harness/ports.ts'
+import { until } from '../../../harness/until.ts'
 import {
   listFindings,
   RealAgents,
@@ -17,7 +17,7 @@ import {
   waitForMembers,
   waitForRow,
   writeRow,
-} from './real-agents.js'
+} from './real-agents.ts'
 
 let agents: RealAgents
 beforeEach(() => void (agents = new RealAgents()))

@@ -5,17 +5,17 @@
  * have two holders at any time.
  */
 import { describe, expect, test } from '@jest/globals'
-import { formatSteps, type AdvisedStep } from '../../../../src/base/advice.js'
-import type { Finding } from '../../../../src/reports/finding.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { diagnoseHost, listStepLabels, runChecksAt, runCliAt } from './findings.js'
-import type { VirtualHost } from '../../../../simulations/engine/host.js'
-import { LAYOUT_CODES } from '../../../../simulations/swarm/ring/simulated-parts/advice-follower.js'
-import { SimulatedOperator } from '../../../../simulations/swarm/ring/simulated-parts/advised-operator.js'
-import { LockWorkload, LOCK_NAMES } from './lock-workload.js'
-import { RowModel } from './row-model.js'
-import { withRecoveredAndOldRing, SELF_REPORTED_FINDINGS, STATES, type Scenario } from './states.js'
-import { soaking } from '../../../harness/soak.js'
+import { formatSteps, type AdvisedStep } from '../../../../src/base/advice.ts'
+import type { Finding } from '../../../../src/reports/finding.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { diagnoseHost, listStepLabels, runChecksAt, runCliAt } from './findings.ts'
+import type { VirtualHost } from '../../../../simulations/engine/host.ts'
+import { LAYOUT_CODES } from '../../../../simulations/swarm/ring/simulated-parts/advice-follower.ts'
+import { SimulatedOperator } from '../../../../simulations/swarm/ring/simulated-parts/advised-operator.ts'
+import { LockWorkload, LOCK_NAMES } from './lock-workload.ts'
+import { RowModel } from './row-model.ts'
+import { withRecoveredAndOldRing, SELF_REPORTED_FINDINGS, STATES, type Scenario } from './states.ts'
+import { soaking } from '../../../harness/soak.ts'
 
 /** Advice that needs more rounds than this to reach a healthy cluster counts as a dead end. */
 const MAX_ROUNDS = 12

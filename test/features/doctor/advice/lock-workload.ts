@@ -2,9 +2,9 @@
  * A workload in which all agents contend for the same few locks, holding each briefly. An advised
  * step that breaks mutual exclusion shows up as a double grant.
  */
-import { isLockEvent } from '../../../../src/locks/lock-event.js'
-import type { VirtualHost } from '../../../../simulations/engine/host.js'
-import type { World } from '../../../../simulations/engine/world.js'
+import { isLockEvent } from '../../../../src/locks/lock-event.ts'
+import type { VirtualHost } from '../../../../simulations/engine/host.ts'
+import type { World } from '../../../../simulations/engine/world.ts'
 
 export const LOCK_NAMES = ['nightly', 'primary']
 

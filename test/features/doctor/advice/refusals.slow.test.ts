@@ -4,16 +4,16 @@
  */
 import { expect, test } from '@jest/globals'
 import * as v from 'valibot'
-import type { AdvisedStep } from '../../../../src/base/advice.js'
-import { decodeAdviceSteps } from '../../../../src/base/advice-json.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import type { VirtualHost } from '../../../../simulations/engine/host.js'
-import type { World } from '../../../../simulations/engine/world.js'
-import { SimulatedOperator } from '../../../../simulations/swarm/ring/simulated-parts/advised-operator.js'
-import { listRingMembers } from '../../../cluster/simulated/ring-helpers.js'
-import { nth } from '../../../gossip/simulated/cluster-helpers.js'
-import { openApiAt, runCliAt } from './findings.js'
-import { createClusterWithKeyspace } from './states.js'
+import type { AdvisedStep } from '../../../../src/base/advice.ts'
+import { decodeAdviceSteps } from '../../../../src/base/advice-json.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import type { VirtualHost } from '../../../../simulations/engine/host.ts'
+import type { World } from '../../../../simulations/engine/world.ts'
+import { SimulatedOperator } from '../../../../simulations/swarm/ring/simulated-parts/advised-operator.ts'
+import { listRingMembers } from '../../../cluster/simulated/ring-helpers.ts'
+import { nth } from '../../../gossip/simulated/cluster-helpers.ts'
+import { openApiAt, runCliAt } from './findings.ts'
+import { createClusterWithKeyspace } from './states.ts'
 
 const Refusal = v.object({
   error: v.object({ code: v.literal('change.refused'), steps: v.array(v.looseObject({})) }),

@@ -2,14 +2,14 @@
  * Models which version of some sample rows each disk holds. All rows are rewritten repeatedly at
  * QUORUM when possible, so a replica that is down soon becomes stale.
  */
-import type { HostId } from '../../../../src/gossip/identity.js'
-import { computeKeyReplicaSets } from '../../../../src/reports/served-ranges.js'
-import type { RingRecord } from '../../../../src/cluster/record/record.js'
-import { getKeyspaceLabel, majority } from '../../../../src/cluster/record/record.js'
-import { getTokenRing } from '../../../../src/cluster/plan/layout.js'
-import type { Token } from '../../../../src/ring/token.js'
-import type { VirtualHost } from '../../../../simulations/engine/host.js'
-import type { World } from '../../../../simulations/engine/world.js'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import { computeKeyReplicaSets } from '../../../../src/reports/served-ranges.ts'
+import type { RingRecord } from '../../../../src/cluster/record/record.ts'
+import { getKeyspaceLabel, majority } from '../../../../src/cluster/record/record.ts'
+import { getTokenRing } from '../../../../src/cluster/plan/layout.ts'
+import type { Token } from '../../../../src/ring/token.ts'
+import type { VirtualHost } from '../../../../simulations/engine/host.ts'
+import type { World } from '../../../../simulations/engine/world.ts'
 
 /** Only every nth token gets a sample row. */
 const TOKENS_PER_ROW = 4

@@ -1,9 +1,9 @@
 /** Extracts the commands from the runbook sections that the findings declare, and runs them. */
 import { expect } from '@jest/globals'
-import { renderFindings } from '../../../../book/workshop/finding-reference.js'
-import { runCli } from '../../../../src/cli/run.js'
-import { FakeContext } from '../../../cli/fake-context.js'
-import { awaitWithTimeout } from '../../../harness/until.js'
+import { renderFindings } from '../../../../book/workshop/finding-reference.ts'
+import { runCli } from '../../../../src/cli/run.ts'
+import { FakeContext } from '../../../cli/fake-context.ts'
+import { awaitWithTimeout } from '../../../harness/until.ts'
 
 export interface RunbookCommand {
   /** The code of the finding. */

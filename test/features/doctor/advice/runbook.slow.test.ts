@@ -5,12 +5,12 @@
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { callAgent, parseApiUrl } from '../../../../src/cli/client/api.js'
-import type { Agent } from '../../../../src/compose/agent.js'
-import { FINDINGS, type FindingCode } from '../../../../src/reports/finding.js'
-import { setUpAgentFixture } from '../../../agent/agent-fixture.js'
-import { until } from '../../../harness/until.js'
-import { expectSuccess, RUNBOOK_COMMANDS, runCheck } from './runbook-commands.js'
+import { callAgent, parseApiUrl } from '../../../../src/cli/client/api.ts'
+import type { Agent } from '../../../../src/compose/agent.ts'
+import { FINDINGS, type FindingCode } from '../../../../src/reports/finding.ts'
+import { setUpAgentFixture } from '../../../agent/agent-fixture.ts'
+import { until } from '../../../harness/until.ts'
+import { expectSuccess, RUNBOOK_COMMANDS, runCheck } from './runbook-commands.ts'
 
 // With the default periods, a busy machine makes no node unstable, which would delay a safe stop.
 const { base, start } = setUpAgentFixture({

@@ -4,16 +4,16 @@
  */
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
-import { FINDINGS, type FindingCode } from '../../../../src/reports/finding.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { diagnoseHost, listStepLabels, runCliAt } from './findings.js'
+import { FINDINGS, type FindingCode } from '../../../../src/reports/finding.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { diagnoseHost, listStepLabels, runCliAt } from './findings.ts'
 import {
   createClusterWithKeyspace,
   withRecoveredAndOldRing,
   STATES,
   withSwappedDisks,
   SELF_REPORTED_FINDINGS,
-} from './states.js'
+} from './states.ts'
 
 /**
  * Findings covered by other test files, because they need other versions, skewed clocks or many

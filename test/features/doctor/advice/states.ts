@@ -6,23 +6,23 @@ import {
   ENCRYPTION_METADATA_KEY,
   FINDINGS_METADATA_KEY,
   MISSED_WRITES_METADATA_KEY,
-} from '../../../../src/base/metadata-keys.js'
-import { createAdvice } from '../../../../src/base/advice.js'
-import { reportRejection } from '../../../../src/agent/joining/rejection.js'
-import { isLockEvent } from '../../../../src/locks/lock-event.js'
-import type { RingRecord } from '../../../../src/cluster/record/record.js'
-import { recoverRing } from '../../../../src/cluster/changes/recovery/recovery.js'
-import { RingConsensus } from '../../../../src/cluster/changes/ring-consensus.js'
-import { ringKeys } from '../../../../src/cluster/changes/wire/durable-ring.js'
-import { encodeFindings } from '../../../../src/reports/findings-metadata.js'
-import { encodeMissedWrites } from '../../../../src/reports/missed-writes-metadata.js'
-import { createFinding, type Finding, type FindingCode } from '../../../../src/reports/finding.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import type { OperatorSite } from '../../../../simulations/swarm/ring/simulated-parts/advised-operator.js'
-import type { VirtualHost } from '../../../../simulations/engine/host.js'
-import { Node } from '../../../../src/node/node.js'
-import { World } from '../../../../simulations/engine/world.js'
+} from '../../../../src/base/metadata-keys.ts'
+import { createAdvice } from '../../../../src/base/advice.ts'
+import { reportRejection } from '../../../../src/agent/joining/rejection.ts'
+import { isLockEvent } from '../../../../src/locks/lock-event.ts'
+import type { RingRecord } from '../../../../src/cluster/record/record.ts'
+import { recoverRing } from '../../../../src/cluster/changes/recovery/recovery.ts'
+import { RingConsensus } from '../../../../src/cluster/changes/ring-consensus.ts'
+import { ringKeys } from '../../../../src/cluster/changes/wire/durable-ring.ts'
+import { encodeFindings } from '../../../../src/reports/findings-metadata.ts'
+import { encodeMissedWrites } from '../../../../src/reports/missed-writes-metadata.ts'
+import { createFinding, type Finding, type FindingCode } from '../../../../src/reports/finding.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import type { OperatorSite } from '../../../../simulations/swarm/ring/simulated-parts/advised-operator.ts'
+import type { VirtualHost } from '../../../../simulations/engine/host.ts'
+import { Node } from '../../../../src/node/node.ts'
+import { World } from '../../../../simulations/engine/world.ts'
 import {
   bootstrapCluster,
   healPartition,
@@ -32,8 +32,8 @@ import {
   partitionHosts,
   waitForRingRecord,
   type BootstrappedCluster,
-} from '../../../cluster/simulated/ring-helpers.js'
-import { nth } from '../../../gossip/simulated/cluster-helpers.js'
+} from '../../../cluster/simulated/ring-helpers.ts'
+import { nth } from '../../../gossip/simulated/cluster-helpers.ts'
 
 export interface Scenario extends OperatorSite {
   /** True if the scenario starts without a ring. */

@@ -1,24 +1,24 @@
 /** A ring of simulated agents without clients, in which a test injects the faults itself. */
-import type { VirtualHost } from '../../../../simulations/engine/host.js'
-import { Probes } from '../../../../simulations/swarm/ring/drills/probes.js'
-import { RingCluster } from '../../../../simulations/swarm/ring/ring-cluster.js'
-import type { RingScenario } from '../../../../simulations/swarm/ring/ring-scenario.js'
-import { setUpRing } from '../../../../simulations/swarm/ring/ring-setup.js'
+import type { VirtualHost } from '../../../../simulations/engine/host.ts'
+import { Probes } from '../../../../simulations/swarm/ring/drills/probes.ts'
+import { RingCluster } from '../../../../simulations/swarm/ring/ring-cluster.ts'
+import type { RingScenario } from '../../../../simulations/swarm/ring/ring-scenario.ts'
+import { setUpRing } from '../../../../simulations/swarm/ring/ring-setup.ts'
 import {
   DataAgent,
   type DataAgentOptions,
-} from '../../../../simulations/swarm/ring/simulated-parts/data-agent.js'
-import type { RowStore } from '../../../../simulations/swarm/ring/simulated-parts/row-store.js'
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import { FINDINGS_METADATA_KEY, REPAIR_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
-import { Random } from '../../../../src/base/random.js'
-import { readUtf8 } from '../../../../src/base/utf8.js'
-import { decodeFindings } from '../../../../src/reports/findings-metadata.js'
+} from '../../../../simulations/swarm/ring/simulated-parts/data-agent.ts'
+import type { RowStore } from '../../../../simulations/swarm/ring/simulated-parts/row-store.ts'
+import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { FINDINGS_METADATA_KEY, REPAIR_METADATA_KEY } from '../../../../src/base/metadata-keys.ts'
+import { Random } from '../../../../src/base/random.ts'
+import { readUtf8 } from '../../../../src/base/utf8.ts'
+import { decodeFindings } from '../../../../src/reports/findings-metadata.ts'
 import {
   decodeRepairMetadata,
   type RepairMetadata,
-} from '../../../../src/reports/repair-metadata.js'
+} from '../../../../src/reports/repair-metadata.ts'
 
 const TIMEOUT_MS: Millis = 60_000
 const POLL_INTERVAL_MS: Millis = 50

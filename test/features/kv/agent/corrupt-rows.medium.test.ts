@@ -4,66 +4,66 @@
  */
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { syncBuiltinESMExports } from 'node:module'
-import { MemberLifetime } from '../../../../src/base/member-lifetime.js'
-import { STREAMING_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
-import { HttpResponse } from '../../../../src/agent/api/http-response.js'
-import { parseRowQuery } from '../../../../src/features/kv/agent/row-query.js'
-import { getRow, putRow } from '../../../../src/features/kv/agent/single-rows.js'
-import { machineClock } from '../../../../src/agent/system/clock.js'
-import { StreamingSource } from '../../../../src/features/kv/core/streaming/streaming-source.js'
-import { StreamingJournal } from '../../../../src/features/kv/core/streaming/streaming-journal.js'
-import { KeyValue } from '../../../../src/features/kv/core/requests/key-value.js'
+import { MemberLifetime } from '../../../../src/base/member-lifetime.ts'
+import { STREAMING_METADATA_KEY } from '../../../../src/base/metadata-keys.ts'
+import { HttpResponse } from '../../../../src/agent/api/http-response.ts'
+import { parseRowQuery } from '../../../../src/features/kv/agent/row-query.ts'
+import { getRow, putRow } from '../../../../src/features/kv/agent/single-rows.ts'
+import { machineClock } from '../../../../src/agent/system/clock.ts'
+import { StreamingSource } from '../../../../src/features/kv/core/streaming/streaming-source.ts'
+import { StreamingJournal } from '../../../../src/features/kv/core/streaming/streaming-journal.ts'
+import { KeyValue } from '../../../../src/features/kv/core/requests/key-value.ts'
 import {
   encodeReplicaRequest,
   REPLICA_REQUEST_METHOD,
-} from '../../../../src/features/kv/core/requests/request-codec.js'
-import { SelfRepairingStorage } from '../../../../src/features/kv/core/store/self-repairing-storage.js'
-import { RangeStreamer } from '../../../../src/features/kv/core/streaming/range-streamer.js'
-import { SnapshotScans } from '../../../../src/features/kv/core/streaming/snapshot-scans.js'
+} from '../../../../src/features/kv/core/requests/request-codec.ts'
+import { SelfRepairingStorage } from '../../../../src/features/kv/core/store/self-repairing-storage.ts'
+import { RangeStreamer } from '../../../../src/features/kv/core/streaming/range-streamer.ts'
+import { SnapshotScans } from '../../../../src/features/kv/core/streaming/snapshot-scans.ts'
 import {
   WATERMARK_KEYS_SPAN,
   NO_WATERMARKS,
   raiseWatermarksTo,
-} from '../../../../src/features/kv/core/store/repair-watermarks.js'
-import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
+} from '../../../../src/features/kv/core/store/repair-watermarks.ts'
+import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.ts'
 import {
   decodeRpcRejection,
   encodeRpcRejection,
-} from '../../../../src/features/common/core/rpc/rpc-rejection.js'
+} from '../../../../src/features/common/core/rpc/rpc-rejection.ts'
 import {
   hasChecksum,
   addValueChecksum,
   stripValueChecksum,
-} from '../../../../src/features/kv/agent/checksummed-storage.js'
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
-import { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
-import { RpcError } from '../../../../src/base/rpc.js'
+} from '../../../../src/features/kv/agent/checksummed-storage.ts'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.ts'
+import { ClusterView } from '../../../../src/features/kv/core/cluster-view.ts'
+import { RpcError } from '../../../../src/base/rpc.ts'
 import {
   ALL_ROWS,
   encodeRowEntry,
   encodeRowKey,
   getKeyspaceSpan,
-} from '../../../../src/features/kv/core/row.js'
-import { encodeRowVersion } from '../../../../src/features/kv/core/version.js'
+} from '../../../../src/features/kv/core/row.ts'
+import { encodeRowVersion } from '../../../../src/features/kv/core/version.ts'
 import {
   CorruptRowError,
   type Change,
   type Entry,
   type Span,
-} from '../../../../src/base/storage.js'
-import { encodeStreamProgress } from '../../../../src/cluster/changes/wire/streaming-metadata.js'
-import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
-import { diagnose } from '../../../../src/features/doctor/core/doctor.js'
-import { MIN_TOKEN } from '../../../../src/ring/token.js'
-import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
-import { bootstrapCluster, getRingView } from '../../../cluster/simulated/ring-helpers.js'
-import { nth, getGossipView } from '../../../gossip/simulated/cluster-helpers.js'
-import { MemoryWal } from '../core/memory-fixtures.js'
-import { mustExist } from './must-exist.js'
-import { TEST_MOVE_ID } from './streaming-fixtures.js'
+} from '../../../../src/base/storage.ts'
+import { encodeStreamProgress } from '../../../../src/cluster/changes/wire/streaming-metadata.ts'
+import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.ts'
+import { diagnose } from '../../../../src/features/doctor/core/doctor.ts'
+import { MIN_TOKEN } from '../../../../src/ring/token.ts'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.ts'
+import { bootstrapCluster, getRingView } from '../../../cluster/simulated/ring-helpers.ts'
+import { nth, getGossipView } from '../../../gossip/simulated/cluster-helpers.ts'
+import { MemoryWal } from '../core/memory-fixtures.ts'
+import { mustExist } from './must-exist.ts'
+import { TEST_MOVE_ID } from './streaming-fixtures.ts'
 
 const NAMES = ['n1', 'n2', 'n3'] as const
 type Name = (typeof NAMES)[number]

@@ -8,17 +8,17 @@ import { mkdir, mkdtemp, open, readdir, rm, writeFile } from 'node:fs/promises'
 import { createServer, type AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { runAgent } from '../../../../src/compose/agent.js'
-import { configurationOf } from '../../../../src/agent/configuration/configuration.js'
-import { addValueChecksum } from '../../../../src/features/kv/agent/checksummed-storage.js'
-import { EngineStorage } from '../../../../src/features/kv/agent/supervised-engine.js'
-import { loadEngine } from '../../../../src/features/kv/agent/load-engine.js'
-import type { OpenEngine } from '../../../../src/base/storage.js'
-import { openStorage } from '../../../../src/features/kv/agent/open-storage.js'
-import { DiskReserve } from '../../../../src/agent/disk/free-space.js'
-import { MAX_SERVICES } from '../../../../src/reports/service-metadata.js'
-import { storageContract } from '../../../../src/features/kv/core/contract/storage-contract.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
+import { runAgent } from '../../../../src/compose/agent.ts'
+import { configurationOf } from '../../../../src/agent/configuration/configuration.ts'
+import { addValueChecksum } from '../../../../src/features/kv/agent/checksummed-storage.ts'
+import { EngineStorage } from '../../../../src/features/kv/agent/supervised-engine.ts'
+import { loadEngine } from '../../../../src/features/kv/agent/load-engine.ts'
+import type { OpenEngine } from '../../../../src/base/storage.ts'
+import { openStorage } from '../../../../src/features/kv/agent/open-storage.ts'
+import { DiskReserve } from '../../../../src/agent/disk/free-space.ts'
+import { MAX_SERVICES } from '../../../../src/reports/service-metadata.ts'
+import { storageContract } from '../../../../src/features/kv/core/contract/storage-contract.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
 import {
   CorruptRowError,
   ALL_KEYS,
@@ -26,9 +26,9 @@ import {
   type Engine,
   type Entry,
   type Span,
-} from '../../../../src/base/storage.js'
-import { TEST_TIMEOUT_MS, until } from '../../../harness/until.js'
-import { withFakeTimers } from '../../../harness/fake-timers.js'
+} from '../../../../src/base/storage.ts'
+import { TEST_TIMEOUT_MS, until } from '../../../harness/until.ts'
+import { withFakeTimers } from '../../../harness/fake-timers.ts'
 
 let directory = ''
 

@@ -1,10 +1,10 @@
 /** Tests how the embedded data plane's assembly connects repair and lost rows, in simulated agents. */
 import { afterEach, expect, jest, test } from '@jest/globals'
-import { discardingLog } from '../../../../simulations/swarm/ring/simulated-parts/virtual-agent.js'
-import { REPLICA_STATE_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { StorageError } from '../../../../src/base/storage.js'
-import { AssembledRing } from './assembled-ring.js'
+import { discardingLog } from '../../../../simulations/swarm/ring/simulated-parts/virtual-agent.ts'
+import { REPLICA_STATE_METADATA_KEY } from '../../../../src/base/metadata-keys.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { StorageError } from '../../../../src/base/storage.ts'
+import { AssembledRing } from './assembled-ring.ts'
 
 const WITH_REPAIR = { initialSize: 3, repairInterval: 500 }
 

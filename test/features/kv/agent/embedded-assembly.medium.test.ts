@@ -3,21 +3,21 @@
  * repair and lost rows.
  */
 import { afterEach, expect, jest, test } from '@jest/globals'
-import { KEYSPACE } from '../../../../simulations/swarm/ring/keyspace.js'
-import { discardingLog } from '../../../../simulations/swarm/ring/simulated-parts/virtual-agent.js'
-import { SimulatedAgentStorage } from '../../../../simulations/swarm/ring/simulated-parts/virtual-engine.js'
-import { assertDefined } from '../../../../src/base/assert.js'
+import { KEYSPACE } from '../../../../simulations/swarm/ring/keyspace.ts'
+import { discardingLog } from '../../../../simulations/swarm/ring/simulated-parts/virtual-agent.ts'
+import { SimulatedAgentStorage } from '../../../../simulations/swarm/ring/simulated-parts/virtual-engine.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
 import {
   LOAD_METADATA_KEY,
   MISSED_WRITES_METADATA_KEY,
   REPLICA_STATE_METADATA_KEY,
   STORE_KIND_METADATA_KEY,
   STREAMING_METADATA_KEY,
-} from '../../../../src/base/metadata-keys.js'
-import { decodeLoad } from '../../../../src/cluster/changes/wire/load-metadata.js'
-import { EmbeddedDataPlane } from '../../../../src/features/kv/agent/rows-data-plane.js'
-import { decodeMissedWrites } from '../../../../src/reports/missed-writes-metadata.js'
-import { AssembledRing } from './assembled-ring.js'
+} from '../../../../src/base/metadata-keys.ts'
+import { decodeLoad } from '../../../../src/cluster/changes/wire/load-metadata.ts'
+import { EmbeddedDataPlane } from '../../../../src/features/kv/agent/rows-data-plane.ts'
+import { decodeMissedWrites } from '../../../../src/reports/missed-writes-metadata.ts'
+import { AssembledRing } from './assembled-ring.ts'
 
 afterEach(() => {
   jest.restoreAllMocks()

@@ -1,8 +1,8 @@
 /** Tests each connection of the external data plane's assembly, in simulated agents. */
 import { afterEach, expect, jest, test } from '@jest/globals'
-import { injectFault } from '../../../../simulations/engine/fault.js'
-import { locateRow } from '../../../../simulations/swarm/ring/checkers/data-loss.js'
-import { assertDefined } from '../../../../src/base/assert.js'
+import { injectFault } from '../../../../simulations/engine/fault.ts'
+import { locateRow } from '../../../../simulations/swarm/ring/checkers/data-loss.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
 import {
   CAUGHT_UP_METADATA_KEY,
   LOAD_METADATA_KEY,
@@ -10,12 +10,12 @@ import {
   STORE_KIND_METADATA_KEY,
   STORE_STATUS_METADATA_KEY,
   STREAMING_METADATA_KEY,
-} from '../../../../src/base/metadata-keys.js'
-import { decodeLoad } from '../../../../src/cluster/changes/wire/load-metadata.js'
-import { decodeStreamProgress } from '../../../../src/cluster/changes/wire/streaming-metadata.js'
-import { encodeStoreStatus } from '../../../../src/reports/store-metadata.js'
-import type { StoreState } from '../../../../src/base/store-status.js'
-import { AssembledRing } from './assembled-ring.js'
+} from '../../../../src/base/metadata-keys.ts'
+import { decodeLoad } from '../../../../src/cluster/changes/wire/load-metadata.ts'
+import { decodeStreamProgress } from '../../../../src/cluster/changes/wire/streaming-metadata.ts'
+import { encodeStoreStatus } from '../../../../src/reports/store-metadata.ts'
+import type { StoreState } from '../../../../src/base/store-status.ts'
+import { AssembledRing } from './assembled-ring.ts'
 
 /** The stores do not fail by themselves within a test. */
 const EXTERNAL = { repairInterval: 500, storeFailureInterval: 1e9 }

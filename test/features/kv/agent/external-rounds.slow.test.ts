@@ -1,8 +1,8 @@
 /** Tests how an agent sizes the repair rounds of an external store. */
 import { expect, test } from '@jest/globals'
-import { Client } from '../../../../src/client/index.js'
-import { setUpAgentFixture } from '../../../agent/agent-fixture.js'
-import { until } from '../../../harness/until.js'
+import { Client } from '../../../../src/client/index.ts'
+import { setUpAgentFixture } from '../../../agent/agent-fixture.ts'
+import { until } from '../../../harness/until.ts'
 
 const { start } = setUpAgentFixture({ api: '127.0.0.1:0', externalData: true, tokens: 2 })
 

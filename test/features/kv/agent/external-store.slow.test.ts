@@ -5,14 +5,14 @@
 import { afterEach, expect, test } from '@jest/globals'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { callAgent, parseApiUrl } from '../../../../src/cli/client/api.js'
-import { runCli } from '../../../../src/cli/run.js'
-import { Client } from '../../../../src/client/index.js'
-import type { Agent } from '../../../../src/compose/agent.js'
-import { FakeContext } from '../../../cli/fake-context.js'
-import { until } from '../../../harness/until.js'
-import { setUpAgentFixture } from '../../../agent/agent-fixture.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { callAgent, parseApiUrl } from '../../../../src/cli/client/api.ts'
+import { runCli } from '../../../../src/cli/run.ts'
+import { Client } from '../../../../src/client/index.ts'
+import type { Agent } from '../../../../src/compose/agent.ts'
+import { FakeContext } from '../../../cli/fake-context.ts'
+import { until } from '../../../harness/until.ts'
+import { setUpAgentFixture } from '../../../agent/agent-fixture.ts'
 
 const { base, agents, start } = setUpAgentFixture({
   api: '127.0.0.1:0',

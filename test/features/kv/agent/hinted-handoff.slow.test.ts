@@ -6,11 +6,11 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { runAgent, type Agent } from '../../../../src/compose/agent.js'
-import { configurationOf } from '../../../../src/agent/configuration/configuration.js'
-import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.js'
-import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
-import { until } from '../../../harness/until.js'
+import { runAgent, type Agent } from '../../../../src/compose/agent.ts'
+import { configurationOf } from '../../../../src/agent/configuration/configuration.ts'
+import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.ts'
+import { ALL_ROWS } from '../../../../src/features/kv/core/row.ts'
+import { until } from '../../../harness/until.ts'
 
 const NAMES = ['n1', 'n2', 'n3'] as const
 type Name = (typeof NAMES)[number]

@@ -4,12 +4,12 @@ import { mkdtempSync, promises, rmSync, truncateSync, writeFileSync } from 'node
 import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { DiskReserve } from '../../../../src/agent/disk/free-space.js'
-import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.js'
+import { DiskReserve } from '../../../../src/agent/disk/free-space.ts'
+import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.ts'
 import {
   LogPreallocator,
   PREALLOCATION_INTERVAL_WRITES,
-} from '../../../../src/features/kv/agent/log-preallocator.js'
+} from '../../../../src/features/kv/agent/log-preallocator.ts'
 
 const TABLES = 400
 const TABLE_BYTES = 4 * 2 ** 20

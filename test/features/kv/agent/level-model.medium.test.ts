@@ -7,14 +7,14 @@ import { randomBytes } from 'node:crypto'
 import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Random } from '../../../../src/base/random.js'
-import type { Entry, Span } from '../../../../src/base/storage.js'
+import { Random } from '../../../../src/base/random.ts'
+import type { Entry, Span } from '../../../../src/base/storage.ts'
 import {
   LevelStorage,
   type LevelStorageOptions,
-} from '../../../../src/features/kv/agent/level-storage.js'
-import { sample } from '../../../harness/soak.js'
-import { readTableBoundaries } from './split-keys.js'
+} from '../../../../src/features/kv/agent/level-storage.ts'
+import { sample } from '../../../harness/soak.ts'
+import { readTableBoundaries } from './split-keys.ts'
 
 const KEY_COUNT = 400
 const STEPS = 1200

@@ -1,7 +1,7 @@
 /** Tests how often a node measures its load. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
-import { LoadReporter } from '../../../../src/features/kv/agent/metadata-reports.js'
-import { createTestScope } from '../../../agent/test-scope.js'
+import { LoadReporter } from '../../../../src/features/kv/agent/metadata-reports.ts'
+import { createTestScope } from '../../../agent/test-scope.ts'
 
 beforeEach(() => void jest.useFakeTimers())
 afterEach(() => void jest.useRealTimers())

@@ -5,27 +5,27 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { createHash } from 'node:crypto'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
-import { machineClock } from '../../../../src/agent/system/clock.js'
-import type { ObsoleteRange } from '../../../../src/cluster/ring-event.js'
-import { RangeCleaner } from '../../../../src/features/kv/core/streaming/range-cleaner.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
-import { getKeyspaceSpan } from '../../../../src/features/kv/core/row.js'
-import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.js'
+import { machineClock } from '../../../../src/agent/system/clock.ts'
+import type { ObsoleteRange } from '../../../../src/cluster/ring-event.ts'
+import { RangeCleaner } from '../../../../src/features/kv/core/streaming/range-cleaner.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
+import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.ts'
+import { getKeyspaceSpan } from '../../../../src/features/kv/core/row.ts'
+import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.ts'
 import {
   ALL_KEYS,
   CorruptRowError,
   StorageError,
   type Entry,
   type Span,
-} from '../../../../src/base/storage.js'
-import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
-import { token } from '../../../ring/arbitrary.js'
-import { createRow, createRows } from '../core/memory-fixtures.js'
-import { mustExist } from './must-exist.js'
-import { toHex, StreamingTestCluster } from './streaming-fixtures.js'
-import { until } from '../../../harness/until.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
+} from '../../../../src/base/storage.ts'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.ts'
+import { token } from '../../../ring/arbitrary.ts'
+import { createRow, createRows } from '../core/memory-fixtures.ts'
+import { mustExist } from './must-exist.ts'
+import { toHex, StreamingTestCluster } from './streaming-fixtures.ts'
+import { until } from '../../../harness/until.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
 
 let cluster = new StreamingTestCluster()
 

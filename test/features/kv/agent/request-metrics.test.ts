@@ -1,8 +1,8 @@
 /** Tests that the metric of row requests counts exactly the results that clients receive. */
 import { expect, test } from '@jest/globals'
-import { MAX_ROW_KEY_BYTES } from '../../../../src/features/kv/core/row.js'
-import { setUpAgentFixture } from '../../../agent/agent-fixture.js'
-import { until } from '../../../harness/until.js'
+import { MAX_ROW_KEY_BYTES } from '../../../../src/features/kv/core/row.ts'
+import { setUpAgentFixture } from '../../../agent/agent-fixture.ts'
+import { until } from '../../../harness/until.ts'
 
 const { start } = setUpAgentFixture({ api: '127.0.0.1:0' })
 

@@ -4,14 +4,14 @@
  * risen since the backup. One that returns without a restart gets them at the steady pace.
  */
 import { expect, test } from '@jest/globals'
-import { injectFault, type Fault } from '../../../../simulations/engine/fault.js'
+import { injectFault, type Fault } from '../../../../simulations/engine/fault.ts'
 import {
   checkRepairAfterRestart,
   writePast,
-} from '../../../../simulations/swarm/ring/checkers/repair-schedule-checks.js'
-import type { RingScenario } from '../../../../simulations/swarm/ring/ring-scenario.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import { AssembledRing } from './assembled-ring.js'
+} from '../../../../simulations/swarm/ring/checkers/repair-schedule-checks.ts'
+import type { RingScenario } from '../../../../simulations/swarm/ring/ring-scenario.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { AssembledRing } from './assembled-ring.ts'
 
 const KEYS = Array.from({ length: 40 }, (_, i) => `k${i}`)
 /** At the steady pace, each agent would need a minute for its four segments. */

@@ -3,16 +3,16 @@
  * afterwards, a store deletes exactly the keyspaces that it is told were dropped.
  */
 import { expect, test } from '@jest/globals'
-import { toEntry } from '../../../../simulations/swarm/ring/simulated-parts/store-storage.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { Random } from '../../../../src/base/random.js'
-import type { RingChange } from '../../../../src/cluster/change-request.js'
-import { DROPPED_KEYSPACES_SETTING } from '../../../../src/cluster/cluster-settings.js'
-import { getKeyspaceLabel } from '../../../../src/cluster/record/record.js'
-import { computeKeyToken } from '../../../../src/store/token-intervals.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
-import { sample } from '../../../harness/soak.js'
-import { AssembledRing } from './assembled-ring.js'
+import { toEntry } from '../../../../simulations/swarm/ring/simulated-parts/store-storage.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { Random } from '../../../../src/base/random.ts'
+import type { RingChange } from '../../../../src/cluster/change-request.ts'
+import { DROPPED_KEYSPACES_SETTING } from '../../../../src/cluster/cluster-settings.ts'
+import { getKeyspaceLabel } from '../../../../src/cluster/record/record.ts'
+import { computeKeyToken } from '../../../../src/store/token-intervals.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
+import { sample } from '../../../harness/soak.ts'
+import { AssembledRing } from './assembled-ring.ts'
 
 const NODES = ['n1', 'n2']
 const NAMES = ['orders', 'users']

@@ -1,12 +1,12 @@
 /** `murmur reweight` against real agents that serve reads and writes meanwhile. */
 import { expect, test } from '@jest/globals'
-import { assertDefined, at } from '../../../../src/base/assert.js'
-import { callAgent, parseApiUrl } from '../../../../src/cli/client/api.js'
-import { runCli } from '../../../../src/cli/run.js'
-import { Client } from '../../../../src/client/index.js'
-import { FakeContext } from '../../../cli/fake-context.js'
-import { until } from '../../../harness/until.js'
-import { setUpAgentFixture } from '../../../agent/agent-fixture.js'
+import { assertDefined, at } from '../../../../src/base/assert.ts'
+import { callAgent, parseApiUrl } from '../../../../src/cli/client/api.ts'
+import { runCli } from '../../../../src/cli/run.ts'
+import { Client } from '../../../../src/client/index.ts'
+import { FakeContext } from '../../../cli/fake-context.ts'
+import { until } from '../../../harness/until.ts'
+import { setUpAgentFixture } from '../../../agent/agent-fixture.ts'
 
 const { agents, start } = setUpAgentFixture({
   ...{ api: '127.0.0.1:0', kv: true, minFreeDisk: 1, expect: 4 },

@@ -1,27 +1,27 @@
 /** Tests the in-memory cache of recently written and read rows. */
 import { expect, test } from '@jest/globals'
-import { LevelEngine } from '../../../../src/features/kv/agent/level-engine.js'
-import { ChecksummedStorage } from '../../../../src/features/kv/agent/checksummed-storage.js'
-import { hashCacheKey } from '../../../../src/features/kv/agent/row-cache.js'
-import { at } from '../../../../src/base/assert.js'
+import { LevelEngine } from '../../../../src/features/kv/agent/level-engine.ts'
+import { ChecksummedStorage } from '../../../../src/features/kv/agent/checksummed-storage.ts'
+import { hashCacheKey } from '../../../../src/features/kv/agent/row-cache.ts'
+import { at } from '../../../../src/base/assert.ts'
 import {
   ALL_KEYS,
   MAX_STORAGE_KEY_BYTES,
   type Change,
   type Engine,
-} from '../../../../src/base/storage.js'
-import { LevelFile } from '../../../../src/agent/disk/level-file.js'
+} from '../../../../src/base/storage.ts'
+import { LevelFile } from '../../../../src/agent/disk/level-file.ts'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { FullDiskStorage } from '../core/full-disk-storage.js'
-import { Random } from '../../../../src/base/random.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
+import { FullDiskStorage } from '../core/full-disk-storage.ts'
+import { Random } from '../../../../src/base/random.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
 import {
   findLinearizabilityViolation,
   type RegisterOperation,
-} from '../../../../simulations/checkers/linearizability.js'
-import { VirtualTime } from '../../../harness/virtual-time.js'
+} from '../../../../simulations/checkers/linearizability.ts'
+import { VirtualTime } from '../../../harness/virtual-time.ts'
 
 const createChanges = (count: number, text: string): Change[] =>
   Array.from({ length: count }, (_, i) => ({ key: Buffer.from(`k${i}`), value: Buffer.from(text) }))

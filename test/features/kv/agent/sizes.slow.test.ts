@@ -1,12 +1,12 @@
 /** Tests the views of sizes and of requests on one real agent. */
 import { expect, test } from '@jest/globals'
 import { randomBytes } from 'node:crypto'
-import { runCli } from '../../../../src/cli/run.js'
-import { Client } from '../../../../src/client/client.js'
-import { MAX_CONCURRENT_SAMPLES } from '../../../../src/features/kv/agent/key-sampler.js'
-import { setUpAgentFixture } from '../../../agent/agent-fixture.js'
-import { FakeContext } from '../../../cli/fake-context.js'
-import { until } from '../../../harness/until.js'
+import { runCli } from '../../../../src/cli/run.ts'
+import { Client } from '../../../../src/client/client.ts'
+import { MAX_CONCURRENT_SAMPLES } from '../../../../src/features/kv/agent/key-sampler.ts'
+import { setUpAgentFixture } from '../../../agent/agent-fixture.ts'
+import { FakeContext } from '../../../cli/fake-context.ts'
+import { until } from '../../../harness/until.ts'
 
 const { start } = setUpAgentFixture({ api: '127.0.0.1:0', expect: 1, kv: true, proposerDelay: 100 })
 

@@ -3,29 +3,29 @@
  * rows do not return when two sources are merged.
  */
 import { expect, test } from '@jest/globals'
-import { MemberLifetime } from '../../../../src/base/member-lifetime.js'
-import { openResumableStream } from '../../../../src/features/common/core/rpc/resumable-stream.js'
+import { MemberLifetime } from '../../../../src/base/member-lifetime.ts'
+import { openResumableStream } from '../../../../src/features/common/core/rpc/resumable-stream.ts'
 import {
   STREAM_WINDOW_BYTES,
   RpcError,
   type StreamChunk,
   type Rpc,
-} from '../../../../src/base/rpc.js'
-import { countEntryBytes } from '../../../../src/base/storage.js'
-import { StreamingSource } from '../../../../src/features/kv/core/streaming/streaming-source.js'
-import { StreamingJournal } from '../../../../src/features/kv/core/streaming/streaming-journal.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { RangeStreamer } from '../../../../src/features/kv/core/streaming/range-streamer.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import type { StreamingView } from '../../../../src/features/kv/core/cluster-view.js'
-import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
-import { ALL_ROWS, decodeVersionTimestamp } from '../../../../src/features/kv/core/row.js'
-import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.js'
-import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
-import { token } from '../../../ring/arbitrary.js'
-import { VirtualTime } from '../../../harness/virtual-time.js'
-import { MemoryWal, createRow, createRows } from '../core/memory-fixtures.js'
-import { mustExist } from './must-exist.js'
+} from '../../../../src/base/rpc.ts'
+import { countEntryBytes } from '../../../../src/base/storage.ts'
+import { StreamingSource } from '../../../../src/features/kv/core/streaming/streaming-source.ts'
+import { StreamingJournal } from '../../../../src/features/kv/core/streaming/streaming-journal.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { RangeStreamer } from '../../../../src/features/kv/core/streaming/range-streamer.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
+import type { StreamingView } from '../../../../src/features/kv/core/cluster-view.ts'
+import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.ts'
+import { ALL_ROWS, decodeVersionTimestamp } from '../../../../src/features/kv/core/row.ts'
+import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.ts'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.ts'
+import { token } from '../../../ring/arbitrary.ts'
+import { VirtualTime } from '../../../harness/virtual-time.ts'
+import { MemoryWal, createRow, createRows } from '../core/memory-fixtures.ts'
+import { mustExist } from './must-exist.ts'
 
 const MIB = 1024 * 1024
 const HOUR = 3_600_000

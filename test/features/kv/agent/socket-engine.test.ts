@@ -12,9 +12,9 @@ import {
   decodeEngineMessage,
   MAX_ENGINE_MESSAGE_BYTES,
   encodeEngineMessage,
-} from '../../../../src/features/kv/agent/socket-engine.js'
-import { SocketEngine } from '../../../../src/features/kv/agent/socket-engine.js'
-import { awaitWithTimeout, until } from '../../../harness/until.js'
+} from '../../../../src/features/kv/agent/socket-engine.ts'
+import { SocketEngine } from '../../../../src/features/kv/agent/socket-engine.ts'
+import { awaitWithTimeout, until } from '../../../harness/until.ts'
 
 let directory = ''
 let server: Server

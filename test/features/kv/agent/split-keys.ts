@@ -1,9 +1,9 @@
 /** Finds LevelDB's fault in a manifest, with a decoder that the product does not use. */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { readManifestName } from '../../../../src/agent/disk/level-manifest.js'
-import { readLog } from '../../../../src/agent/disk/log-check.js'
-import { Reader } from '../../../../src/base/bytes.js'
+import { readManifestName } from '../../../../src/agent/disk/level-manifest.ts'
+import { readLog } from '../../../../src/agent/disk/log-check.ts'
+import { Reader } from '../../../../src/base/bytes.ts'
 
 const TAG_NEW_TABLE = 7
 /** The fields that follow each tag: n for a number, and b for bytes. */

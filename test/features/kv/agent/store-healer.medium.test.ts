@@ -6,23 +6,23 @@ import { readFileSync, statSync } from 'node:fs'
 import { mkdtemp, readdir, rm, truncate } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { LevelDatabase } from '../../../../src/agent/disk/level-binding.js'
-import { listLogs } from '../../../../src/agent/disk/level-logs.js'
-import { deferred } from '../../../../src/agent/system/deferred.js'
-import { ALL_KEYS } from '../../../../src/base/storage.js'
-import { stripValueChecksum } from '../../../../src/features/kv/agent/checksummed-storage.js'
+import type { LevelDatabase } from '../../../../src/agent/disk/level-binding.ts'
+import { listLogs } from '../../../../src/agent/disk/level-logs.ts'
+import { deferred } from '../../../../src/agent/system/deferred.ts'
+import { ALL_KEYS } from '../../../../src/base/storage.ts'
+import { stripValueChecksum } from '../../../../src/features/kv/agent/checksummed-storage.ts'
 import {
   readHealingProgress,
   writeHealingProgress,
-} from '../../../../src/features/kv/agent/healing-record.js'
-import { planHealing } from '../../../../src/features/kv/agent/healing-steps.js'
+} from '../../../../src/features/kv/agent/healing-record.ts'
+import { planHealing } from '../../../../src/features/kv/agent/healing-steps.ts'
 import {
   LevelStorage,
   type LevelStorageOptions,
-} from '../../../../src/features/kv/agent/level-storage.js'
-import { until } from '../../../harness/until.js'
-import { FIXTURES, getArchivePath, KEY, type Fixture } from './hidden-rows/fixtures.js'
-import { mustExist } from './must-exist.js'
+} from '../../../../src/features/kv/agent/level-storage.ts'
+import { until } from '../../../harness/until.ts'
+import { FIXTURES, getArchivePath, KEY, type Fixture } from './hidden-rows/fixtures.ts'
+import { mustExist } from './must-exist.ts'
 
 /** Compacting this key moves the table that ends with the newer version, and not the next one. */
 const FIRST_KEY = Buffer.from('b0')

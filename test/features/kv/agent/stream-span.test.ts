@@ -4,26 +4,26 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import {
   STREAM_DIFFERENCES_METHOD,
   STREAM_ROWS_METHOD,
-} from '../../../../src/features/kv/core/streaming/streaming-source.js'
+} from '../../../../src/features/kv/core/streaming/streaming-source.ts'
 import {
   encodeKeepaliveRequest,
   RowDifferences,
   SpanDigest,
   encodeRowBatch,
-} from '../../../../src/features/kv/core/streaming/streaming-codec.js'
-import { StreamingJournal } from '../../../../src/features/kv/core/streaming/streaming-journal.js'
-import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
-import { SpanReceiver } from '../../../../src/features/kv/core/streaming/span-transfer.js'
-import { settleDisputedRows } from '../../../../src/features/kv/core/streaming/disputed-rows.js'
-import { Digester } from '../../../../src/features/kv/core/digester.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import { withPresentedToken } from '../../../../src/features/kv/core/store/row-fence.js'
-import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
-import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
-import type { StreamChunk, Rpc } from '../../../../src/base/rpc.js'
-import { StorageError, type Entry } from '../../../../src/base/storage.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
-import { MemoryWal, createRow } from '../core/memory-fixtures.js'
+} from '../../../../src/features/kv/core/streaming/streaming-codec.ts'
+import { StreamingJournal } from '../../../../src/features/kv/core/streaming/streaming-journal.ts'
+import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.ts'
+import { SpanReceiver } from '../../../../src/features/kv/core/streaming/span-transfer.ts'
+import { settleDisputedRows } from '../../../../src/features/kv/core/streaming/disputed-rows.ts'
+import { Digester } from '../../../../src/features/kv/core/digester.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
+import { withPresentedToken } from '../../../../src/features/kv/core/store/row-fence.ts'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.ts'
+import { ALL_ROWS } from '../../../../src/features/kv/core/row.ts'
+import type { StreamChunk, Rpc } from '../../../../src/base/rpc.ts'
+import { StorageError, type Entry } from '../../../../src/base/storage.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
+import { MemoryWal, createRow } from '../core/memory-fixtures.ts'
 
 const IDLE_TICKS = 20
 

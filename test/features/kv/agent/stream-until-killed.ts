@@ -4,15 +4,15 @@
  */
 import { connect } from 'node:net'
 import { join } from 'node:path'
-import { machineClock } from '../../../../src/agent/system/clock.js'
-import { StreamingJournal } from '../../../../src/features/kv/core/streaming/streaming-journal.js'
-import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.js'
-import { LevelWal } from '../../../../src/features/kv/agent/level-wal.js'
-import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
-import { SpanReceiver } from '../../../../src/features/kv/core/streaming/span-transfer.js'
-import { TcpRpc } from '../../../../src/features/common/agent/rpc/tcp-rpc.js'
-import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
-import { getKeyspaceSpan } from '../../../../src/features/kv/core/row.js'
+import { machineClock } from '../../../../src/agent/system/clock.ts'
+import { StreamingJournal } from '../../../../src/features/kv/core/streaming/streaming-journal.ts'
+import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.ts'
+import { LevelWal } from '../../../../src/features/kv/agent/level-wal.ts'
+import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.ts'
+import { SpanReceiver } from '../../../../src/features/kv/core/streaming/span-transfer.ts'
+import { TcpRpc } from '../../../../src/features/common/agent/rpc/tcp-rpc.ts'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.ts'
+import { getKeyspaceSpan } from '../../../../src/features/kv/core/row.ts'
 
 /** @param rate the throttle in bytes per second */
 export async function streamUntilKilled(

@@ -4,30 +4,30 @@
  */
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { once } from 'node:events'
-import { MemberLifetime } from '../../../../src/base/member-lifetime.js'
-import { machineClock } from '../../../../src/agent/system/clock.js'
-import { StreamingSource } from '../../../../src/features/kv/core/streaming/streaming-source.js'
-import { StreamingJournal } from '../../../../src/features/kv/core/streaming/streaming-journal.js'
+import { MemberLifetime } from '../../../../src/base/member-lifetime.ts'
+import { machineClock } from '../../../../src/agent/system/clock.ts'
+import { StreamingSource } from '../../../../src/features/kv/core/streaming/streaming-source.ts'
+import { StreamingJournal } from '../../../../src/features/kv/core/streaming/streaming-journal.ts'
 import type {
   StreamingView,
   HandoverOrigin,
-} from '../../../../src/features/kv/core/cluster-view.js'
-import { RangeCleaner } from '../../../../src/features/kv/core/streaming/range-cleaner.js'
+} from '../../../../src/features/kv/core/cluster-view.ts'
+import { RangeCleaner } from '../../../../src/features/kv/core/streaming/range-cleaner.ts'
 import {
   RangeStreamer,
   type RangeStreamerSettings,
-} from '../../../../src/features/kv/core/streaming/range-streamer.js'
-import type { SpaceCheck } from '../../../../src/features/kv/core/streaming/span-transfer.js'
-import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
-import type { WorkerClock } from '../../../../src/base/timers.js'
-import { ServiceRouter } from '../../../../src/features/common/core/rpc/service-router.js'
-import { TcpRpc } from '../../../../src/features/common/agent/rpc/tcp-rpc.js'
-import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import type { StreamChunk } from '../../../../src/base/rpc.js'
-import type { Entry, Storage, StorageError } from '../../../../src/base/storage.js'
-import type { Wal } from '../../../../src/features/kv/core/wal.js'
-import { MemoryWal } from '../core/memory-fixtures.js'
+} from '../../../../src/features/kv/core/streaming/range-streamer.ts'
+import type { SpaceCheck } from '../../../../src/features/kv/core/streaming/span-transfer.ts'
+import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.ts'
+import type { WorkerClock } from '../../../../src/base/timers.ts'
+import { ServiceRouter } from '../../../../src/features/common/core/rpc/service-router.ts'
+import { TcpRpc } from '../../../../src/features/common/agent/rpc/tcp-rpc.ts'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
+import type { StreamChunk } from '../../../../src/base/rpc.ts'
+import type { Entry, Storage, StorageError } from '../../../../src/base/storage.ts'
+import type { Wal } from '../../../../src/features/kv/core/wal.ts'
+import { MemoryWal } from '../core/memory-fixtures.ts'
 
 export const TEST_MOVE_ID = 'm1'
 

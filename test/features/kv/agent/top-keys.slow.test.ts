@@ -1,17 +1,17 @@
 /** Tests `murmur kv top`, `murmur kv latency` and the replicas' request rates, with real agents. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import * as v from 'valibot'
-import { API_IDLE_TIMEOUT_MS } from '../../../../src/agent/api/connection-gate.js'
-import { at } from '../../../../src/base/assert.js'
-import { MAX_SAMPLE_SECONDS } from '../../../../src/base/key-sample-limits.js'
-import { Random } from '../../../../src/base/random.js'
-import { callAgent } from '../../../../src/cli/client/api.js'
-import { Client } from '../../../../src/client/client.js'
-import { rowSchemas } from '../../../../src/client/row-schemas.js'
-import type { Agent } from '../../../../src/compose/agent.js'
-import { MAX_CONCURRENT_SAMPLES } from '../../../../src/features/kv/agent/key-sampler.js'
-import { until } from '../../../harness/until.js'
-import { RealAgents, runAt, waitForMembers, writeRow } from '../../doctor/advice/real-agents.js'
+import { API_IDLE_TIMEOUT_MS } from '../../../../src/agent/api/connection-gate.ts'
+import { at } from '../../../../src/base/assert.ts'
+import { MAX_SAMPLE_SECONDS } from '../../../../src/base/key-sample-limits.ts'
+import { Random } from '../../../../src/base/random.ts'
+import { callAgent } from '../../../../src/cli/client/api.ts'
+import { Client } from '../../../../src/client/client.ts'
+import { rowSchemas } from '../../../../src/client/row-schemas.ts'
+import type { Agent } from '../../../../src/compose/agent.ts'
+import { MAX_CONCURRENT_SAMPLES } from '../../../../src/features/kv/agent/key-sampler.ts'
+import { until } from '../../../harness/until.ts'
+import { RealAgents, runAt, waitForMembers, writeRow } from '../../doctor/advice/real-agents.ts'
 
 const agents = new RealAgents()
 const members: Agent[] = []

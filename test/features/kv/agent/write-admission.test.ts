@@ -1,15 +1,15 @@
 /** Tests how many rows of clients are being written at once, and how many start in one turn. */
 import { expect, test } from '@jest/globals'
-import { ByteSemaphore } from '../../../../src/base/byte-semaphore.js'
-import { MAX_IN_FLIGHT_ROW_BYTES } from '../../../../src/features/kv/core/row.js'
-import { MAX_API_BATCH_ROWS } from '../../../../src/client/request-schemas.js'
-import { serveIndependentWrites } from '../../../../src/features/kv/agent/independent-writes.js'
-import { serveBatch } from '../../../../src/features/kv/agent/row-batches.js'
-import { ROWS_PER_TURN, RowSlicer } from '../../../../src/features/kv/agent/row-slicer.js'
-import type { RowLimits } from '../../../../src/features/kv/agent/write-admission.js'
-import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
-import type { KeyValue } from '../../../../src/features/kv/core/requests/key-value.js'
-import { VirtualTime } from '../../../harness/virtual-time.js'
+import { ByteSemaphore } from '../../../../src/base/byte-semaphore.ts'
+import { MAX_IN_FLIGHT_ROW_BYTES } from '../../../../src/features/kv/core/row.ts'
+import { MAX_API_BATCH_ROWS } from '../../../../src/client/request-schemas.ts'
+import { serveIndependentWrites } from '../../../../src/features/kv/agent/independent-writes.ts'
+import { serveBatch } from '../../../../src/features/kv/agent/row-batches.ts'
+import { ROWS_PER_TURN, RowSlicer } from '../../../../src/features/kv/agent/row-slicer.ts'
+import type { RowLimits } from '../../../../src/features/kv/agent/write-admission.ts'
+import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.ts'
+import type { KeyValue } from '../../../../src/features/kv/core/requests/key-value.ts'
+import { VirtualTime } from '../../../harness/virtual-time.ts'
 
 const KEYS = Array.from({ length: MAX_API_BATCH_ROWS }, (_, i) => `${i}`)
 const QUERY = { keyspace: 'shop', level: 'QUORUM', timeoutMs: 2000, seen: MIN_HLC_TIME } as const

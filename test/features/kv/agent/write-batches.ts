@@ -2,9 +2,9 @@
  * A child process that writes batches and prints the number of each durable one, until it is killed
  * or the disk has been full three times.
  */
-import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.js'
-import { batchesForever } from '../../../../src/features/kv/core/contract/engine-contract.js'
-import { StorageError } from '../../../../src/base/storage.js'
+import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.ts'
+import { batchesForever } from '../../../../src/features/kv/core/contract/engine-contract.ts'
+import { StorageError } from '../../../../src/base/storage.ts'
 
 export async function writeBatches(directory: string): Promise<void> {
   const storage = await LevelStorage.open(directory, { reserve: 0 })

@@ -1,8 +1,8 @@
 /** Helpers for corrupting a LevelDB log and reading the entries that remain. */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { assertDefined } from '../../../../src/base/assert.js'
-import type { Entry, Span, Storage } from '../../../../src/base/storage.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import type { Entry, Span, Storage } from '../../../../src/base/storage.ts'
 
 /**
  * Overwrites one 512-byte sector of the store's log with zeros.

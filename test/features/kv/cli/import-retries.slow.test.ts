@@ -4,12 +4,12 @@ import { writeFileSync } from 'node:fs'
 import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { runCli } from '../../../../src/cli/run.js'
-import { Client } from '../../../../src/client/index.js'
-import type { Agent } from '../../../../src/compose/agent.js'
-import { setUpAgentFixture } from '../../../agent/agent-fixture.js'
-import { until } from '../../../harness/until.js'
-import { FakeContext, sendJson, withServer } from '../../../cli/fake-context.js'
+import { runCli } from '../../../../src/cli/run.ts'
+import { Client } from '../../../../src/client/index.ts'
+import type { Agent } from '../../../../src/compose/agent.ts'
+import { setUpAgentFixture } from '../../../agent/agent-fixture.ts'
+import { until } from '../../../harness/until.ts'
+import { FakeContext, sendJson, withServer } from '../../../cli/fake-context.ts'
 
 const KEYS = ['a', 'b', 'c']
 const CLOCK_ERROR_MS = 600_000

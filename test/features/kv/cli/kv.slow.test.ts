@@ -9,10 +9,10 @@ import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
-import { MAX_BODY_BYTES } from '../../../../src/agent/api/upload-memory.js'
-import { BulkLoader } from '../../../../src/features/kv/cli/rows/bulk-loader.js'
-import { runCli } from '../../../../src/cli/run.js'
-import { FakeContext, withServer } from '../../../cli/fake-context.js'
+import { MAX_BODY_BYTES } from '../../../../src/agent/api/upload-memory.ts'
+import { BulkLoader } from '../../../../src/features/kv/cli/rows/bulk-loader.ts'
+import { runCli } from '../../../../src/cli/run.ts'
+import { FakeContext, withServer } from '../../../cli/fake-context.ts'
 
 const batchSchema = v.object({
   put: v.optional(v.array(v.tuple([v.string(), v.string()]))),

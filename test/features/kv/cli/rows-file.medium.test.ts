@@ -6,11 +6,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { gzipSync } from 'node:zlib'
-import { createLineReport } from '../../../../src/features/kv/cli/rows/line-counts.js'
-import type { FileOptions } from '../../../../src/features/kv/cli/rows/options.js'
-import { InputRefusal, type RefusalReason } from '../../../../src/features/kv/cli/rows/refusal.js'
-import { openRowsFile } from '../../../../src/features/kv/cli/rows/rows-file.js'
-import { FakeContext } from '../../../cli/fake-context.js'
+import { createLineReport } from '../../../../src/features/kv/cli/rows/line-counts.ts'
+import type { FileOptions } from '../../../../src/features/kv/cli/rows/options.ts'
+import { InputRefusal, type RefusalReason } from '../../../../src/features/kv/cli/rows/refusal.ts'
+import { openRowsFile } from '../../../../src/features/kv/cli/rows/rows-file.ts'
+import { FakeContext } from '../../../cli/fake-context.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-rows-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals'
-import { SendWindow } from '../../../../src/features/kv/cli/rows/send-window.js'
-import { advanceUntilSettled, withFakeTimers } from '../../../harness/fake-timers.js'
+import { SendWindow } from '../../../../src/features/kv/cli/rows/send-window.ts'
+import { advanceUntilSettled, withFakeTimers } from '../../../harness/fake-timers.ts'
 
 const LIMITS = { minRows: 5, maxRows: 20, maxLatency: 10 }
 

@@ -2,17 +2,17 @@
 import { beforeAll, expect, test } from '@jest/globals'
 import { Readable } from 'node:stream'
 import { gunzipSync, gzipSync } from 'node:zlib'
-import { Random } from '../../../../src/base/random.js'
-import { CommandFailure } from '../../../../src/cli/failure.js'
-import { encodeSnapshot } from '../../../../src/features/kv/cli/snapshot/encoder.js'
+import { Random } from '../../../../src/base/random.ts'
+import { CommandFailure } from '../../../../src/cli/failure.ts'
+import { encodeSnapshot } from '../../../../src/features/kv/cli/snapshot/encoder.ts'
 import {
   IncompleteSnapshot,
   openSnapshot,
   openSnapshotSource,
   type SavedRow,
-} from '../../../../src/features/kv/cli/snapshot/file.js'
-import { FakeContext } from '../../../cli/fake-context.js'
-import { sample } from '../../../harness/soak.js'
+} from '../../../../src/features/kv/cli/snapshot/file.ts'
+import { FakeContext } from '../../../cli/fake-context.ts'
+import { sample } from '../../../harness/soak.ts'
 
 const KEYSPACES = ['cart', 'log', 'shop']
 const ROWS: readonly SavedRow[] = KEYSPACES.flatMap((keyspace) =>

@@ -1,9 +1,9 @@
 /** Tests that the blocks of a snapshot are compressed cheaply, and stay nearly as small as gzip's. */
 import { expect, test } from '@jest/globals'
 import { constants, gunzipSync, gzipSync } from 'node:zlib'
-import { Random } from '../../../../src/base/random.js'
-import { encodeBlock } from '../../../../src/features/kv/cli/snapshot/blocks.js'
-import { chooseCompression } from '../../../../src/features/kv/cli/snapshot/compression.js'
+import { Random } from '../../../../src/base/random.ts'
+import { encodeBlock } from '../../../../src/features/kv/cli/snapshot/blocks.ts'
+import { chooseCompression } from '../../../../src/features/kv/cli/snapshot/compression.ts'
 
 const BLOCK_BYTES = 512 * 1024
 

@@ -1,12 +1,12 @@
 /** Saves snapshots of five real agents while clients move values between keys. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import * as v from 'valibot'
-import { Client } from '../../../../src/client/client.js'
-import { snapshotLines } from '../../../../src/client/snapshot-lines.js'
-import { getAgentPorts } from '../../../../src/features/local-cluster/cli/ports.js'
-import { ensureBuilt, freeBasePort, LiveCluster } from '../../../harness/live-cluster.js'
-import { MovedValues } from '../../../harness/moved-values.js'
-import { SlowLink } from '../../../harness/slow-link.js'
+import { Client } from '../../../../src/client/client.ts'
+import { snapshotLines } from '../../../../src/client/snapshot-lines.ts'
+import { getAgentPorts } from '../../../../src/features/local-cluster/cli/ports.ts'
+import { ensureBuilt, freeBasePort, LiveCluster } from '../../../harness/live-cluster.ts'
+import { MovedValues } from '../../../harness/moved-values.ts'
+import { SlowLink } from '../../../harness/slow-link.ts'
 
 const cluster = new LiveCluster()
 let link: SlowLink

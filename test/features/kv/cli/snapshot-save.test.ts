@@ -5,8 +5,8 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
-import { runCli } from '../../../../src/cli/run.js'
-import { FakeContext, sendJson, withServer } from '../../../cli/fake-context.js'
+import { runCli } from '../../../../src/cli/run.ts'
+import { FakeContext, sendJson, withServer } from '../../../cli/fake-context.ts'
 
 const rootDir = mkdtempSync(join(tmpdir(), 'murmur-save-'))
 let folder = ''

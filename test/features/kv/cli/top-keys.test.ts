@@ -1,6 +1,6 @@
 /** Tests the text of `murmur kv top`. */
 import { expect, test } from '@jest/globals'
-import { formatTopKeys } from '../../../../src/features/kv/cli/top-keys.js'
+import { formatTopKeys } from '../../../../src/features/kv/cli/top-keys.ts'
 
 test('the reason for a missing sample ends with one punctuation mark', () => {
   const missing = [

@@ -1,8 +1,8 @@
 /** Tests how long the holds of snapshots can delay a replica's acknowledgements. */
 import { expect, test } from '@jest/globals'
-import { Random } from '../../../../src/base/random.js'
-import { AckGate, MAX_ACK_HOLD_MS } from '../../../../src/features/kv/core/requests/ack-gate.js'
-import { VirtualTime } from '../../../harness/virtual-time.js'
+import { Random } from '../../../../src/base/random.ts'
+import { AckGate, MAX_ACK_HOLD_MS } from '../../../../src/features/kv/core/requests/ack-gate.ts'
+import { VirtualTime } from '../../../harness/virtual-time.ts'
 
 test.each([1, 2, 3])(
   'no acknowledgement passes a hold that lasts, and holds take under half of any 2 s (seed %i)',

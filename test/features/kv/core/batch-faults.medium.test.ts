@@ -1,16 +1,16 @@
 /** Tests that a fault affects only the rows of a batch that it concerns. */
 import { beforeAll, describe, expect, test } from '@jest/globals'
-import { StorageError } from '../../../../src/base/storage.js'
-import { MAX_IN_FLIGHT_ROW_BYTES } from '../../../../src/features/kv/core/row.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { getWriteCost } from '../../../../src/features/kv/agent/write-admission.js'
-import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
-import type { PutResult } from '../../../../src/features/kv/core/requests/key-value.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
-import { describeResult } from './data-cluster/clients.js'
-import { type DataCluster, TIMESTAMP } from './data-cluster/data-cluster.js'
-import { START_TIME } from './data-cluster/gossip.js'
-import { startDatacenters } from './data-cluster/layouts.js'
+import { StorageError } from '../../../../src/base/storage.ts'
+import { MAX_IN_FLIGHT_ROW_BYTES } from '../../../../src/features/kv/core/row.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { getWriteCost } from '../../../../src/features/kv/agent/write-admission.ts'
+import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.ts'
+import type { PutResult } from '../../../../src/features/kv/core/requests/key-value.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
+import { describeResult } from './data-cluster/clients.ts'
+import { type DataCluster, TIMESTAMP } from './data-cluster/data-cluster.ts'
+import { START_TIME } from './data-cluster/gossip.ts'
+import { startDatacenters } from './data-cluster/layouts.ts'
 
 const KEYS = Array.from({ length: 500 }, (_, i) => `row ${i}`)
 const TIMEOUT_MS = 5000

@@ -1,16 +1,16 @@
 /** Tests that reads which a coordinator merges into batches keep the guarantees of single reads. */
 import { expect, jest, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { assertDefined } from '../../../../src/base/assert.js'
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
-import { MAX_RPC_PAYLOAD_BYTES } from '../../../../src/base/rpc.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { HEDGE_DELAY_MS } from '../../../../src/features/kv/core/requests/attempt-targets.js'
-import { MAX_KEYS_PER_READ_BATCH } from '../../../../src/features/kv/core/requests/request-codec.js'
-import { MAX_ROW_KEY_BYTES, MAX_ROW_VALUE_BYTES } from '../../../../src/features/kv/core/row.js'
-import { LOCAL_ROUND_TRIP_MS } from './data-cluster/conditions.js'
-import type { DataCluster } from './data-cluster/data-cluster.js'
-import { startDatacenters } from './data-cluster/layouts.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import { MAX_RPC_PAYLOAD_BYTES } from '../../../../src/base/rpc.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { HEDGE_DELAY_MS } from '../../../../src/features/kv/core/requests/attempt-targets.ts'
+import { MAX_KEYS_PER_READ_BATCH } from '../../../../src/features/kv/core/requests/request-codec.ts'
+import { MAX_ROW_KEY_BYTES, MAX_ROW_VALUE_BYTES } from '../../../../src/features/kv/core/row.ts'
+import { LOCAL_ROUND_TRIP_MS } from './data-cluster/conditions.ts'
+import type { DataCluster } from './data-cluster/data-cluster.ts'
+import { startDatacenters } from './data-cluster/layouts.ts'
 
 const TIMEOUT_MS = 2000
 

@@ -1,12 +1,12 @@
 /** Tests batches whose rows have the same replicas until a node joins and takes over some of them. */
 import { expect, test } from '@jest/globals'
-import { assertDefined, at } from '../../../../src/base/assert.js'
-import { getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.js'
-import { decodeRowLocation } from '../../../../src/features/kv/core/row.js'
-import { applyChanges, createJoiningNode, hostIdFor } from '../../../cluster/fixture.js'
-import { LOCAL_ROUND_TRIP_MS } from './data-cluster/conditions.js'
-import type { DataCluster } from './data-cluster/data-cluster.js'
-import { startDatacenters } from './data-cluster/layouts.js'
+import { assertDefined, at } from '../../../../src/base/assert.ts'
+import { getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.ts'
+import { decodeRowLocation } from '../../../../src/features/kv/core/row.ts'
+import { applyChanges, createJoiningNode, hostIdFor } from '../../../cluster/fixture.ts'
+import { LOCAL_ROUND_TRIP_MS } from './data-cluster/conditions.ts'
+import type { DataCluster } from './data-cluster/data-cluster.ts'
+import { startDatacenters } from './data-cluster/layouts.ts'
 
 const KEYS = Array.from({ length: 100 }, (_, i) => `row ${i}`)
 const TIMEOUT_MS = 2000

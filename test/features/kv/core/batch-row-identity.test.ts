@@ -1,15 +1,15 @@
 /** Tests that each write of a batch keeps its own value and history when the batch is taken apart. */
 import { expect, jest, test } from '@jest/globals'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
-import { DataPlane } from '../../../../src/features/kv/core/requests/data-plane.js'
-import type { PlaneEffect } from '../../../../src/features/kv/core/requests/plane-effects.js'
-import type { BatchReply } from '../../../../src/features/kv/core/requests/request.js'
-import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
-import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.js'
-import { START_TIME } from './data-cluster/gossip.js'
-import { startWithRowServices } from './data-cluster/layouts.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.ts'
+import { DataPlane } from '../../../../src/features/kv/core/requests/data-plane.ts'
+import type { PlaneEffect } from '../../../../src/features/kv/core/requests/plane-effects.ts'
+import type { BatchReply } from '../../../../src/features/kv/core/requests/request.ts'
+import { ALL_ROWS } from '../../../../src/features/kv/core/row.ts'
+import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.ts'
+import { START_TIME } from './data-cluster/gossip.ts'
+import { startWithRowServices } from './data-cluster/layouts.ts'
 
 test('a batch that a forwarder splits carries both writes of a key', async () => {
   const cluster = await startWithRowServices({ dc1: 1, dc2: 5 }, { dc2: 3 })

@@ -1,14 +1,14 @@
 /** Tests that writes which a coordinator merges into batches keep the guarantees of single writes. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
-import type { PutResult } from '../../../../src/features/kv/core/requests/key-value.js'
-import { decodeRowVersion } from '../../../../src/features/kv/core/version.js'
-import { LOCAL_ROUND_TRIP_MS } from './data-cluster/conditions.js'
-import { type DataCluster, TIMESTAMP } from './data-cluster/data-cluster.js'
-import { START_TIME } from './data-cluster/gossip.js'
-import { startDatacenters } from './data-cluster/layouts.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.ts'
+import type { PutResult } from '../../../../src/features/kv/core/requests/key-value.ts'
+import { decodeRowVersion } from '../../../../src/features/kv/core/version.ts'
+import { LOCAL_ROUND_TRIP_MS } from './data-cluster/conditions.ts'
+import { type DataCluster, TIMESTAMP } from './data-cluster/data-cluster.ts'
+import { START_TIME } from './data-cluster/gossip.ts'
+import { startDatacenters } from './data-cluster/layouts.ts'
 
 const KEYS = Array.from({ length: 20 }, (_, i) => `row ${i}`)
 /** The replicas other than the coordinator. */

@@ -3,9 +3,9 @@
  * or streamed.
  */
 import { afterEach, expect, jest, test } from '@jest/globals'
-import { runRing } from '../../../../simulations/swarm/ring/ring-run.js'
-import type { RingScenario } from '../../../../simulations/swarm/ring/ring-scenario.js'
-import { RowStore } from '../../../../simulations/swarm/ring/simulated-parts/row-store.js'
+import { runRing } from '../../../../simulations/swarm/ring/ring-run.ts'
+import type { RingScenario } from '../../../../simulations/swarm/ring/ring-scenario.ts'
+import { RowStore } from '../../../../simulations/swarm/ring/simulated-parts/row-store.ts'
 
 const NODE_NAMES = ['n1', 'n2', 'n3', 'n4']
 const corruptRowsStep = (at: number, node: string) =>

@@ -1,21 +1,21 @@
 /** Tests that requests which fail give back their share of each limit on bytes in flight. */
 import { expect, jest, test } from '@jest/globals'
-import { MemberLifetime } from '../../../../src/base/member-lifetime.js'
-import { MAX_IN_FLIGHT_ROW_BYTES } from '../../../../src/features/kv/core/row.js'
-import { StorageError } from '../../../../src/base/storage.js'
+import { MemberLifetime } from '../../../../src/base/member-lifetime.ts'
+import { MAX_IN_FLIGHT_ROW_BYTES } from '../../../../src/features/kv/core/row.ts'
+import { StorageError } from '../../../../src/base/storage.ts'
 import {
   Forwarder,
   MAX_FORWARDED_BYTES_PER_REPLICA,
-} from '../../../../src/features/kv/core/requests/forwarder.js'
-import { encodeForwardRequest } from '../../../../src/features/kv/core/requests/forwarding-codec.js'
-import { MAX_IN_FLIGHT_BYTES_PER_REPLICA } from '../../../../src/features/kv/core/requests/key-value.js'
-import { Replica } from '../../../../src/features/kv/core/requests/replica.js'
+} from '../../../../src/features/kv/core/requests/forwarder.ts'
+import { encodeForwardRequest } from '../../../../src/features/kv/core/requests/forwarding-codec.ts'
+import { MAX_IN_FLIGHT_BYTES_PER_REPLICA } from '../../../../src/features/kv/core/requests/key-value.ts'
+import { Replica } from '../../../../src/features/kv/core/requests/replica.ts'
 import {
   BATCH_WRITE_METHOD,
   encodeWriteBatch,
-} from '../../../../src/features/kv/core/requests/request-codec.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
-import { startDatacenters } from './data-cluster/layouts.js'
+} from '../../../../src/features/kv/core/requests/request-codec.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
+import { startDatacenters } from './data-cluster/layouts.ts'
 
 const ROW_BYTES = 400_000
 const MINUTE_MS = 60_000

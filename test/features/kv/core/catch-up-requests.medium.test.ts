@@ -8,14 +8,14 @@ import {
   MISSED_WRITES_METADATA_KEY,
   REPAIR_METADATA_KEY,
   STORE_KIND_METADATA_KEY,
-} from '../../../../src/base/metadata-keys.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import type { NodeEvent } from '../../../../src/node/node.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
-import type { DataCluster } from './data-cluster/data-cluster.js'
-import { nameOf } from './data-cluster/gossip.js'
-import { startWithRowServices } from './data-cluster/layouts.js'
+} from '../../../../src/base/metadata-keys.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import type { NodeEvent } from '../../../../src/node/node.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
+import type { DataCluster } from './data-cluster/data-cluster.ts'
+import { nameOf } from './data-cluster/gossip.ts'
+import { startWithRowServices } from './data-cluster/layouts.ts'
 
 const KEY = 'row'
 const GOSSIP_STARTED = { kind: 'gossip.started', self: { generation: 7 } } as NodeEvent

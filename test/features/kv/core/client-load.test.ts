@@ -1,8 +1,8 @@
 /** Tests the rate of requests by which background work yields. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { ClientLoad } from '../../../../src/features/kv/core/client-load.js'
-import { startWithRowServices } from './data-cluster/layouts.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { ClientLoad } from '../../../../src/features/kv/core/client-load.ts'
+import { startWithRowServices } from './data-cluster/layouts.ts'
 
 test('the client load follows the rate of requests, and ends soon after the last', () => {
   const load = new ClientLoad()

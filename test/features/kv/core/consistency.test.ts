@@ -7,17 +7,17 @@ import * as fc from 'fast-check'
 import {
   getAckRequirements,
   AckTally,
-} from '../../../../src/features/kv/core/requests/consistency.js'
+} from '../../../../src/features/kv/core/requests/consistency.ts'
 import {
   CONSISTENCY_LEVELS,
   type ConsistencyLevel,
-} from '../../../../src/base/consistency-level.js'
-import type { Member } from '../../../../src/ring/member.js'
+} from '../../../../src/base/consistency-level.ts'
+import type { Member } from '../../../../src/ring/member.ts'
 import {
   networkTopologyStrategy,
   simpleStrategy,
   type Replication,
-} from '../../../../src/ring/replication.js'
+} from '../../../../src/ring/replication.ts'
 
 function createMember(id: string, dc: string): Member {
   return { id, dc, rack: 'r' }

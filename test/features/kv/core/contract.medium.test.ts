@@ -3,19 +3,19 @@
  * faulty implementations.
  */
 import { describe, expect, test } from '@jest/globals'
-import { RpcError, type Rpc } from '../../../../src/base/rpc.js'
-import type { ContractCase } from '../../../../src/features/kv/core/contract/case.js'
+import { RpcError, type Rpc } from '../../../../src/base/rpc.ts'
+import type { ContractCase } from '../../../../src/features/kv/core/contract/case.ts'
 import {
   checkBatches,
   engineContract,
-} from '../../../../src/features/kv/core/contract/engine-contract.js'
-import { rpcContract } from '../../../../src/features/kv/core/contract/rpc-contract.js'
-import { storageContract } from '../../../../src/features/kv/core/contract/storage-contract.js'
-import { walContract } from '../../../../src/features/kv/core/contract/wal-contract.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import type { Change, Digest, Engine, Entry, Span, Storage } from '../../../../src/base/storage.js'
-import { sample } from '../../../harness/soak.js'
-import type { Wal } from '../../../../src/features/kv/core/wal.js'
+} from '../../../../src/features/kv/core/contract/engine-contract.ts'
+import { rpcContract } from '../../../../src/features/kv/core/contract/rpc-contract.ts'
+import { storageContract } from '../../../../src/features/kv/core/contract/storage-contract.ts'
+import { walContract } from '../../../../src/features/kv/core/contract/wal-contract.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
+import type { Change, Digest, Engine, Entry, Span, Storage } from '../../../../src/base/storage.ts'
+import { sample } from '../../../harness/soak.ts'
+import type { Wal } from '../../../../src/features/kv/core/wal.ts'
 
 function createStorageCases(create: () => Storage): readonly ContractCase[] {
   return storageContract(() => {

@@ -4,21 +4,21 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
 import {
   Coordinator,
   type CoordinatorEffect,
-} from '../../../../src/features/kv/core/requests/coordinator.js'
-import type { RowOperationOutcome } from '../../../../src/features/kv/core/requests/coordinator.js'
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
+} from '../../../../src/features/kv/core/requests/coordinator.ts'
+import type { RowOperationOutcome } from '../../../../src/features/kv/core/requests/coordinator.ts'
+import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
 import type {
   ReplicaResponse,
   ReplicaCommand,
-} from '../../../../src/features/kv/core/requests/request.js'
-import { encodeRowKey } from '../../../../src/features/kv/core/row.js'
-import type { RingRecord } from '../../../../src/cluster/record/record.js'
+} from '../../../../src/features/kv/core/requests/request.ts'
+import { encodeRowKey } from '../../../../src/features/kv/core/row.ts'
+import type { RingRecord } from '../../../../src/cluster/record/record.ts'
 import {
   applyChanges,
   createAllAcks,
@@ -26,7 +26,7 @@ import {
   hostIdFor,
   createJoiningNode,
   withKeyspace,
-} from '../../../cluster/fixture.js'
+} from '../../../cluster/fixture.ts'
 
 const [beforeMove, prepared, readNew] = createMovementStages()
 const key = encodeRowKey('shop@2', encodeUtf8('a key'))

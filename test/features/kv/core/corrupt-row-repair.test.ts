@@ -8,14 +8,14 @@ import {
   type Change,
   type Entry,
   type Span,
-} from '../../../../src/base/storage.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import type { Finding } from '../../../../src/reports/finding.js'
-import type { RowOperationOutcome } from '../../../../src/features/kv/core/requests/coordinator.js'
-import { CorruptRowRepairer } from '../../../../src/features/kv/core/requests/corrupt-row-repair.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
-import { encodeRowKey } from '../../../../src/features/kv/core/row.js'
+} from '../../../../src/base/storage.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import type { Finding } from '../../../../src/reports/finding.ts'
+import type { RowOperationOutcome } from '../../../../src/features/kv/core/requests/coordinator.ts'
+import { CorruptRowRepairer } from '../../../../src/features/kv/core/requests/corrupt-row-repair.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.ts'
+import { encodeRowKey } from '../../../../src/features/kv/core/row.ts'
 
 const apple = encodeRowKey('shop@1', encodeUtf8('apple'))
 const pear = encodeRowKey('shop@1', encodeUtf8('pear'))

@@ -3,11 +3,11 @@
  * is `test/cluster/fencing-model.slow.test.ts`. Replicas a and b are in dc1, and c alone is in dc2.
  */
 import { expect, test } from '@jest/globals'
-import { hasGuardOrToken } from '../../../../src/features/kv/core/version.js'
-import { bootstrapRing } from '../../../cluster/fixture.js'
-import { START_TIME } from './data-cluster/gossip.js'
-import { withReplication } from './data-cluster/layouts.js'
-import { corruptRow, createRow, createThreeReplicas } from './data-cluster/single-row.js'
+import { hasGuardOrToken } from '../../../../src/features/kv/core/version.ts'
+import { bootstrapRing } from '../../../cluster/fixture.ts'
+import { START_TIME } from './data-cluster/gossip.ts'
+import { withReplication } from './data-cluster/layouts.ts'
+import { corruptRow, createRow, createThreeReplicas } from './data-cluster/single-row.ts'
 
 const layout = withReplication(bootstrapRing('n1', 'n2', 'n3@dc2/rack1'), { dc1: 2, dc2: 1 })
 const fence = { lock: 'till', token: 7 }

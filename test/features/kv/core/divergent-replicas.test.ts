@@ -3,20 +3,20 @@
  * barriers or stored data.
  */
 import { expect, test } from '@jest/globals'
-import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.js'
-import { MAX_CLOCK_AHEAD_MS, MAX_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
-import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
-import { CorruptRowError } from '../../../../src/base/storage.js'
-import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.js'
+import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.ts'
+import { MAX_CLOCK_AHEAD_MS, MAX_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.ts'
+import { ALL_ROWS } from '../../../../src/features/kv/core/row.ts'
+import { CorruptRowError } from '../../../../src/base/storage.ts'
+import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.ts'
 import {
   isUnderLock,
   decodeRowVersion,
   encodeRowVersion,
-} from '../../../../src/features/kv/core/version.js'
-import { bootstrapRing, withKeyspace } from '../../../cluster/fixture.js'
-import { START_TIME } from './data-cluster/gossip.js'
-import { withReplication } from './data-cluster/layouts.js'
-import { corruptRow, createRow, createThreeReplicas } from './data-cluster/single-row.js'
+} from '../../../../src/features/kv/core/version.ts'
+import { bootstrapRing, withKeyspace } from '../../../cluster/fixture.ts'
+import { START_TIME } from './data-cluster/gossip.ts'
+import { withReplication } from './data-cluster/layouts.ts'
+import { corruptRow, createRow, createThreeReplicas } from './data-cluster/single-row.ts'
 
 const fence = { lock: 'till', token: 7 }
 

@@ -1,35 +1,35 @@
 /** The store's clocks, limiters and reports stay meaningful for any duration, count or estimate. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { encodeLoad, getMemberLoad } from '../../../../src/cluster/changes/wire/load-metadata.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { encodeLoad, getMemberLoad } from '../../../../src/cluster/changes/wire/load-metadata.ts'
 import {
   decodeStreamProgress,
   encodeStreamProgress,
-} from '../../../../src/cluster/changes/wire/streaming-metadata.js'
-import { LOAD_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
-import { compareHlcTimes, HybridClock } from '../../../../src/features/kv/core/hybrid-clock.js'
+} from '../../../../src/cluster/changes/wire/streaming-metadata.ts'
+import { LOAD_METADATA_KEY } from '../../../../src/base/metadata-keys.ts'
+import { compareHlcTimes, HybridClock } from '../../../../src/features/kv/core/hybrid-clock.ts'
 import {
   encodeSplitBatch,
   SPLIT_BATCH_METHOD,
   unpackRequests,
   MAX_FORWARD_TARGETS,
-} from '../../../../src/features/kv/core/requests/forwarding-codec.js'
-import { MissedWriteTracker } from '../../../../src/features/kv/core/requests/missed-write-tracker.js'
-import { ReplicaLatencies } from '../../../../src/features/kv/core/requests/replica-latencies.js'
-import { decodeWriteBatch } from '../../../../src/features/kv/core/requests/request-codec.js'
-import { TimeSlicer } from '../../../../src/features/kv/core/time-slicer.js'
-import { hostIdFromWords } from '../../../../src/gossip/identity.js'
+} from '../../../../src/features/kv/core/requests/forwarding-codec.ts'
+import { MissedWriteTracker } from '../../../../src/features/kv/core/requests/missed-write-tracker.ts'
+import { ReplicaLatencies } from '../../../../src/features/kv/core/requests/replica-latencies.ts'
+import { decodeWriteBatch } from '../../../../src/features/kv/core/requests/request-codec.ts'
+import { TimeSlicer } from '../../../../src/features/kv/core/time-slicer.ts'
+import { hostIdFromWords } from '../../../../src/gossip/identity.ts'
 import {
   decodeMissedWrites,
   encodeMissedWrites,
-} from '../../../../src/reports/missed-writes-metadata.js'
+} from '../../../../src/reports/missed-writes-metadata.ts'
 import {
   decodeRepairMetadata,
   encodeRepairMetadata,
-} from '../../../../src/reports/repair-metadata.js'
-import { anyCount, anySpan, forAll } from '../../../harness/spans.js'
-import { ManualClock } from './manual-clock.js'
+} from '../../../../src/reports/repair-metadata.ts'
+import { anyCount, anySpan, forAll } from '../../../harness/spans.ts'
+import { ManualClock } from './manual-clock.ts'
 
 const START_WALL_TIME = 1_700_000_000_000
 const host = hostIdFromWords(1, 2, 3, 4)

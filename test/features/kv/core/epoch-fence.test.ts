@@ -3,18 +3,18 @@
  * the cases that could lose writes.
  */
 import { describe, expect, test } from '@jest/globals'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
 import {
   hasPlanChangedSince,
   checkEpochFence,
   type EpochFenceDecision,
-} from '../../../../src/features/kv/core/requests/epoch-fence.js'
-import { getReplicaPlan, type RowLocation } from '../../../../src/cluster/plan/replica-plan.js'
-import { decodeRowLocation, encodeRowKey } from '../../../../src/features/kv/core/row.js'
-import type { ReplicaRowRequest } from '../../../../src/features/kv/core/requests/request.js'
-import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
-import type { RingRecord } from '../../../../src/cluster/record/record.js'
+} from '../../../../src/features/kv/core/requests/epoch-fence.ts'
+import { getReplicaPlan, type RowLocation } from '../../../../src/cluster/plan/replica-plan.ts'
+import { decodeRowLocation, encodeRowKey } from '../../../../src/features/kv/core/row.ts'
+import type { ReplicaRowRequest } from '../../../../src/features/kv/core/requests/request.ts'
+import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.ts'
+import type { RingRecord } from '../../../../src/cluster/record/record.ts'
 import {
   applyChanges,
   createAllAcks,
@@ -22,7 +22,7 @@ import {
   hostIdFor,
   createJoiningNode,
   withKeyspace,
-} from '../../../cluster/fixture.js'
+} from '../../../cluster/fixture.ts'
 
 /**
  * All ring records since bootstrap: n4 replaces n3, then n5 starts to join and the join is

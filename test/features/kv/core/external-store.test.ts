@@ -5,18 +5,18 @@ import {
   CLEANED_METADATA_KEY,
   EXTERNAL_STORE_METADATA_KEY,
   REPAIR_METADATA_KEY,
-} from '../../../../src/base/metadata-keys.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import type { NodeCommand, NodeEvent } from '../../../../src/node/node.js'
-import { encodeRecord } from '../../../../src/cluster/record/record-codec.js'
-import { encodeRepairMetadata } from '../../../../src/reports/repair-metadata.js'
-import { computeRepairSegments } from '../../../../src/features/kv/core/repair/segment.js'
+} from '../../../../src/base/metadata-keys.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import type { NodeCommand, NodeEvent } from '../../../../src/node/node.ts'
+import { encodeRecord } from '../../../../src/cluster/record/record-codec.ts'
+import { encodeRepairMetadata } from '../../../../src/reports/repair-metadata.ts'
+import { computeRepairSegments } from '../../../../src/features/kv/core/repair/segment.ts'
 import {
   ExternalStore,
   ExternalStoreView,
-} from '../../../../src/features/kv/core/repair/external-store.js'
-import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
-import { Gossip } from './data-cluster/gossip.js'
+} from '../../../../src/features/kv/core/repair/external-store.ts'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.ts'
+import { Gossip } from './data-cluster/gossip.ts'
 
 const NOW = 1_000_000
 

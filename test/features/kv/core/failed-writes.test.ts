@@ -3,22 +3,22 @@
  * the disk despite the error.
  */
 import { expect, test } from '@jest/globals'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import { Hints } from '../../../../src/features/kv/core/repair/hints.js'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
+import { Hints } from '../../../../src/features/kv/core/repair/hints.ts'
 import {
   encodeRowEntry,
   encodeRowKey,
   getKeyspaceSpan,
-} from '../../../../src/features/kv/core/row.js'
-import { CorruptRowError, type Change, type Entry } from '../../../../src/base/storage.js'
+} from '../../../../src/features/kv/core/row.ts'
+import { CorruptRowError, type Change, type Entry } from '../../../../src/base/storage.ts'
 import {
   NO_WATERMARKS,
   raiseWatermarksTo,
-} from '../../../../src/features/kv/core/store/repair-watermarks.js'
-import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
-import { FullDiskStorage } from './full-disk-storage.js'
+} from '../../../../src/features/kv/core/store/repair-watermarks.ts'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
+import { FullDiskStorage } from './full-disk-storage.ts'
 
 const SHOP = 'shop@2'
 const MAX_KEY_BYTES = 255

@@ -1,9 +1,9 @@
 /** Checks that the row services keep no state about members that have left the ring. */
 import { expect, test } from '@jest/globals'
-import type { NodeEvent } from '../../../../src/node/node.js'
-import { applyChanges, finishMoves, hostIdFor } from '../../../cluster/fixture.js'
-import { startWithRowServices } from './data-cluster/layouts.js'
-import { joinNodes, streamTo } from './data-cluster/movements.js'
+import type { NodeEvent } from '../../../../src/node/node.ts'
+import { applyChanges, finishMoves, hostIdFor } from '../../../cluster/fixture.ts'
+import { startWithRowServices } from './data-cluster/layouts.ts'
+import { joinNodes, streamTo } from './data-cluster/movements.ts'
 
 /** Returns the fields, reachable from `root`, that hold a map or set with this key. */
 function findCollectionsWithKey(root: object, key: string): string[] {

@@ -1,22 +1,22 @@
 /** Writes that cross the link between datacenters once, and requests around a broken link. */
 import { describe, expect, test } from '@jest/globals'
-import { MemberLifetime } from '../../../../src/base/member-lifetime.js'
+import { MemberLifetime } from '../../../../src/base/member-lifetime.ts'
 import {
   Forwarder,
   MAX_FORWARDED_BYTES_PER_REPLICA,
-} from '../../../../src/features/kv/core/requests/forwarder.js'
+} from '../../../../src/features/kv/core/requests/forwarder.ts'
 import {
   decodeForwardReply,
   decodeForwardRequest,
   encodeForwardRequest,
-} from '../../../../src/features/kv/core/requests/forwarding-codec.js'
-import { encodeWriteBatch } from '../../../../src/features/kv/core/requests/request-codec.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
-import { VirtualTime } from '../../../harness/virtual-time.js'
-import { REMOTE_ROUND_TRIP_MS } from './data-cluster/conditions.js'
-import type { DataCluster } from './data-cluster/data-cluster.js'
-import { START_TIME } from './data-cluster/gossip.js'
-import { startDatacenters } from './data-cluster/layouts.js'
+} from '../../../../src/features/kv/core/requests/forwarding-codec.ts'
+import { encodeWriteBatch } from '../../../../src/features/kv/core/requests/request-codec.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
+import { VirtualTime } from '../../../harness/virtual-time.ts'
+import { REMOTE_ROUND_TRIP_MS } from './data-cluster/conditions.ts'
+import type { DataCluster } from './data-cluster/data-cluster.ts'
+import { START_TIME } from './data-cluster/gossip.ts'
+import { startDatacenters } from './data-cluster/layouts.ts'
 
 const VALUE = 'x'.repeat(1000)
 const REMOTE_NODES = ['n21', 'n22', 'n23']

@@ -1,5 +1,5 @@
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import { StorageError, type Change } from '../../../../src/base/storage.js'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
+import { StorageError, type Change } from '../../../../src/base/storage.ts'
 
 /**
  * Simulates LevelDB on a full disk: a failed write is invisible to reads, but is applied together

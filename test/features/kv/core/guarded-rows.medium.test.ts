@@ -3,21 +3,21 @@
  * change anything that its successor has seen.
  */
 import { expect, test } from '@jest/globals'
-import { Random } from '../../../../src/base/random.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { MAX_CLOCK_AHEAD_MS } from '../../../../src/features/kv/core/hybrid-clock.js'
+import { Random } from '../../../../src/base/random.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { MAX_CLOCK_AHEAD_MS } from '../../../../src/features/kv/core/hybrid-clock.ts'
 import {
   decodeRowVersion,
   encodeRowVersion,
   type Fence,
-} from '../../../../src/features/kv/core/version.js'
-import { ClientHistory } from '../../../../simulations/swarm/ring/checkers/history.js'
-import { sample } from '../../../harness/soak.js'
-import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
-import type { ClientOperation } from './data-cluster/clients.js'
-import { NO_LOSS, RandomConditions } from './data-cluster/conditions.js'
-import { DataCluster } from './data-cluster/data-cluster.js'
-import { START_TIME } from './data-cluster/gossip.js'
+} from '../../../../src/features/kv/core/version.ts'
+import { ClientHistory } from '../../../../simulations/swarm/ring/checkers/history.ts'
+import { sample } from '../../../harness/soak.ts'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.ts'
+import type { ClientOperation } from './data-cluster/clients.ts'
+import { NO_LOSS, RandomConditions } from './data-cluster/conditions.ts'
+import { DataCluster } from './data-cluster/data-cluster.ts'
+import { START_TIME } from './data-cluster/gossip.ts'
 
 const NAMES = ['n1', 'n2', 'n3'] as const
 const ring = withKeyspace(bootstrapRing(...NAMES))

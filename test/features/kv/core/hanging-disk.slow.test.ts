@@ -1,8 +1,8 @@
 /** Tests that the writes of a coordinator's clients do not pile up in front of its own disk. */
 import { expect, test } from '@jest/globals'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
-import { startDatacenters } from './data-cluster/layouts.js'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.ts'
+import { startDatacenters } from './data-cluster/layouts.ts'
 
 const TIMEOUT_MS = 2000
 const ROUNDS = 6

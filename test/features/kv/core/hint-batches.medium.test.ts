@@ -1,14 +1,14 @@
 /** Tests the delivery of hints in batches, over a link with a round trip of 100 ms. */
 import { expect, jest, test } from '@jest/globals'
-import { countEntryBytes, type Entry } from '../../../../src/base/storage.js'
-import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
-import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.js'
-import { decodeRowVersion } from '../../../../src/features/kv/core/version.js'
-import { createRow, createRows } from './memory-fixtures.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
-import type { DataCluster } from './data-cluster/data-cluster.js'
-import { startWithRowServices } from './data-cluster/layouts.js'
-import { filterReplicated, joinNodes, storeRows, streamTo } from './data-cluster/movements.js'
+import { countEntryBytes, type Entry } from '../../../../src/base/storage.ts'
+import { ALL_ROWS } from '../../../../src/features/kv/core/row.ts'
+import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.ts'
+import { decodeRowVersion } from '../../../../src/features/kv/core/version.ts'
+import { createRow, createRows } from './memory-fixtures.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
+import type { DataCluster } from './data-cluster/data-cluster.ts'
+import { startWithRowServices } from './data-cluster/layouts.ts'
+import { filterReplicated, joinNodes, storeRows, streamTo } from './data-cluster/movements.ts'
 
 const DC1 = ['n1', 'n2', 'n3']
 const target = hostIdFor('n4')

@@ -1,12 +1,12 @@
 /** Tests hint replay to a recovered replica when some rows cannot be delivered. */
 import { expect, test } from '@jest/globals'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import { HintReplayer } from '../../../../src/features/kv/core/repair/hint-replayer.js'
-import { Hints } from '../../../../src/features/kv/core/repair/hints.js'
-import { encodeRowKey } from '../../../../src/features/kv/core/row.js'
-import { bootstrapRing, hostIdFor } from '../../../cluster/fixture.js'
-import { VirtualTime } from '../../../harness/virtual-time.js'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
+import { HintReplayer } from '../../../../src/features/kv/core/repair/hint-replayer.ts'
+import { Hints } from '../../../../src/features/kv/core/repair/hints.ts'
+import { encodeRowKey } from '../../../../src/features/kv/core/row.ts'
+import { bootstrapRing, hostIdFor } from '../../../cluster/fixture.ts'
+import { VirtualTime } from '../../../harness/virtual-time.ts'
 
 const HOUR_MS = 3_600_000
 const { record } = bootstrapRing('n1', 'n2', 'n3')

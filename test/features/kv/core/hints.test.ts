@@ -3,15 +3,15 @@
  * replayed. When hints are lost, `lastUnhintedMissAt` records the time that repair must pass.
  */
 import { expect, jest, test } from '@jest/globals'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import { ALL_ROWS, encodeRowKey } from '../../../../src/features/kv/core/row.js'
-import { CorruptRowError, StorageError } from '../../../../src/base/storage.js'
-import { encodeHintTotals } from '../../../../src/features/kv/core/repair/hint-codec.js'
-import { MAX_BATCH_HINTS, Hints } from '../../../../src/features/kv/core/repair/hints.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
+import { ALL_ROWS, encodeRowKey } from '../../../../src/features/kv/core/row.ts'
+import { CorruptRowError, StorageError } from '../../../../src/base/storage.ts'
+import { encodeHintTotals } from '../../../../src/features/kv/core/repair/hint-codec.ts'
+import { MAX_BATCH_HINTS, Hints } from '../../../../src/features/kv/core/repair/hints.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
 
 const n1 = hostIdFor('n1')
 const n2 = hostIdFor('n2')

@@ -1,19 +1,19 @@
 /** Runs the `DataPlane` that the library exports under a minimal host, as a user would write one. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { DataPlane } from '../../../../src/entry/data-plane.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { DataPlane } from '../../../../src/entry/data-plane.ts'
 import type {
   Fence,
   DataPlaneOutcome,
   DataPlaneEffect,
   ReplicaReply,
   RowTimestamp,
-} from '../../../../src/entry/data-plane.js'
-import { RowStore } from '../../../../simulations/swarm/ring/simulated-parts/row-store.js'
-import { decodeVersionTimestamp } from '../../../../src/features/kv/core/row.js'
-import { decodeRowVersion } from '../../../../src/features/kv/core/version.js'
-import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
+} from '../../../../src/entry/data-plane.ts'
+import { RowStore } from '../../../../simulations/swarm/ring/simulated-parts/row-store.ts'
+import { decodeVersionTimestamp } from '../../../../src/features/kv/core/row.ts'
+import { decodeRowVersion } from '../../../../src/features/kv/core/version.ts'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.ts'
 
 type Caller = (reply: ReplicaReply) => void
 

@@ -10,8 +10,8 @@ import {
   HybridClock,
   isTooFarAhead,
   type HlcTime,
-} from '../../../../src/features/kv/core/hybrid-clock.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
+} from '../../../../src/features/kv/core/hybrid-clock.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
 
 const self = hostIdFor('n1')
 

@@ -3,12 +3,12 @@
  * or reports failure.
  */
 import { expect, test } from '@jest/globals'
-import { Random } from '../../../../src/base/random.js'
+import { Random } from '../../../../src/base/random.ts'
 import {
   estimateFilterCells,
   InvertibleBloomFilter,
-} from '../../../../src/features/kv/core/repair/invertible-bloom-filter.js'
-import { formatToken, type Token } from '../../../../src/ring/token.js'
+} from '../../../../src/features/kv/core/repair/invertible-bloom-filter.ts'
+import { formatToken, type Token } from '../../../../src/ring/token.ts'
 
 const BUCKET_COUNT = 256
 

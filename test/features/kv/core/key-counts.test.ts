@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals'
-import { KEY_MEASURES, type KeyMeasure } from '../../../../src/base/key-sample-limits.js'
-import { Random } from '../../../../src/base/random.js'
-import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.js'
+import { KEY_MEASURES, type KeyMeasure } from '../../../../src/base/key-sample-limits.ts'
+import { Random } from '../../../../src/base/random.ts'
+import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.ts'
 import {
   addUsage,
   KeyCounts,
@@ -9,8 +9,8 @@ import {
   MAX_COUNTED_KEYS,
   NO_USAGE,
   type Usage,
-} from '../../../../src/features/kv/core/key-counts.js'
-import { MAX_ROW_KEY_BYTES } from '../../../../src/features/kv/core/row.js'
+} from '../../../../src/features/kv/core/key-counts.ts'
+import { MAX_ROW_KEY_BYTES } from '../../../../src/features/kv/core/row.ts'
 
 function createUsage(reads: 0 | 1, bytes: number): Usage {
   return { requests: 1, reads, writes: 1 - reads, bytes }

@@ -4,13 +4,13 @@
  * another replica.
  */
 import { describe, expect, test } from '@jest/globals'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { DataPlane } from '../../../../src/features/kv/core/requests/data-plane.js'
-import type { PlaneEffect } from '../../../../src/features/kv/core/requests/plane-effects.js'
-import { MAX_CLOCK_AHEAD_MS, MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
-import type { ReplicaResponse } from '../../../../src/features/kv/core/requests/request.js'
-import { encodeRowEntry, decodeVersionTimestamp } from '../../../../src/features/kv/core/row.js'
-import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { DataPlane } from '../../../../src/features/kv/core/requests/data-plane.ts'
+import type { PlaneEffect } from '../../../../src/features/kv/core/requests/plane-effects.ts'
+import { MAX_CLOCK_AHEAD_MS, MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.ts'
+import type { ReplicaResponse } from '../../../../src/features/kv/core/requests/request.ts'
+import { encodeRowEntry, decodeVersionTimestamp } from '../../../../src/features/kv/core/row.ts'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.ts'
 
 const KEY = encodeUtf8('a')
 type Effects = readonly PlaneEffect<string>[]

@@ -3,13 +3,13 @@
  * low.
  */
 import { expect, test } from '@jest/globals'
-import { MAX_HLC_TIME, type HlcTime } from '../../../../src/features/kv/core/hybrid-clock.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import { encodeRowEntry } from '../../../../src/features/kv/core/row.js'
-import type { Entry } from '../../../../src/base/storage.js'
-import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.js'
-import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
+import { MAX_HLC_TIME, type HlcTime } from '../../../../src/features/kv/core/hybrid-clock.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
+import { encodeRowEntry } from '../../../../src/features/kv/core/row.ts'
+import type { Entry } from '../../../../src/base/storage.ts'
+import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.ts'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
 
 const NOON = 1_800_000_000_000
 

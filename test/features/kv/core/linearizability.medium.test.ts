@@ -1,10 +1,10 @@
 /** Checks that a write which is sent again keeps a row at QUORUM linearizable. */
 import { expect, test } from '@jest/globals'
-import { bootstrapRing, withKeyspace } from '../../../cluster/fixture.js'
-import { NO_LOSS, RandomConditions } from './data-cluster/conditions.js'
-import { DataCluster } from './data-cluster/data-cluster.js'
-import { START_TIME } from './data-cluster/gossip.js'
-import { findViolation, raiseWriteBarrier } from './random-history.js'
+import { bootstrapRing, withKeyspace } from '../../../cluster/fixture.ts'
+import { NO_LOSS, RandomConditions } from './data-cluster/conditions.ts'
+import { DataCluster } from './data-cluster/data-cluster.ts'
+import { START_TIME } from './data-cluster/gossip.ts'
+import { findViolation, raiseWriteBarrier } from './random-history.ts'
 
 const threeNodes = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
 const fiveNodes = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'), 3)

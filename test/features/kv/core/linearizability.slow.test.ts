@@ -3,22 +3,22 @@
  * barriers, broken links and restarts of coordinators and replicas.
  */
 import { expect, test } from '@jest/globals'
-import { FORWARD_METHOD } from '../../../../src/features/kv/core/requests/forwarding-codec.js'
+import { FORWARD_METHOD } from '../../../../src/features/kv/core/requests/forwarding-codec.ts'
 import {
   BATCH_READ_METHOD,
   BATCH_WRITE_METHOD,
   DIGEST_READ_METHOD,
   REPLICA_REQUEST_METHOD,
-} from '../../../../src/features/kv/core/requests/request-codec.js'
+} from '../../../../src/features/kv/core/requests/request-codec.ts'
 import {
   applyChanges,
   bootstrapRing,
   createJoiningNode,
   withKeyspace,
-} from '../../../cluster/fixture.js'
-import { sample } from '../../../harness/soak.js'
-import { withReplication } from './data-cluster/layouts.js'
-import { findViolation, runBurstHistory, runRandomHistory } from './random-history.js'
+} from '../../../cluster/fixture.ts'
+import { sample } from '../../../harness/soak.ts'
+import { withReplication } from './data-cluster/layouts.ts'
+import { findViolation, runBurstHistory, runRandomHistory } from './random-history.ts'
 
 const RUNS = sample(300, 150)
 

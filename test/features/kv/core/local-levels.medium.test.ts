@@ -1,8 +1,8 @@
 /** LOCAL_QUORUM and LOCAL_ONE neither wait for another datacenter nor are answered by one. */
 import { describe, expect, test } from '@jest/globals'
-import { MAX_IN_FLIGHT_BYTES_PER_REPLICA } from '../../../../src/features/kv/core/requests/key-value.js'
-import { LOCAL_ROUND_TRIP_MS, REMOTE_ROUND_TRIP_MS } from './data-cluster/conditions.js'
-import { startDatacenters } from './data-cluster/layouts.js'
+import { MAX_IN_FLIGHT_BYTES_PER_REPLICA } from '../../../../src/features/kv/core/requests/key-value.ts'
+import { LOCAL_ROUND_TRIP_MS, REMOTE_ROUND_TRIP_MS } from './data-cluster/conditions.ts'
+import { startDatacenters } from './data-cluster/layouts.ts'
 
 const LARGE_VALUE = 'x'.repeat(400_000)
 /** Enough large writes to fill the queue of a silent replica, and two more. */

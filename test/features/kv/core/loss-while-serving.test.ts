@@ -1,30 +1,30 @@
 /** Tests work that began on an intact replica, and must not succeed once that is no longer intact. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { REPLICA_RULES } from '../../../../src/reports/replica-state.js'
-import { findSourceRejection } from '../../../../src/features/kv/core/local-state.js'
-import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
-import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
-import { BUCKET_HASH_BYTES } from '../../../../src/features/kv/core/streaming/bucket-hashes.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { REPLICA_RULES } from '../../../../src/reports/replica-state.ts'
+import { findSourceRejection } from '../../../../src/features/kv/core/local-state.ts'
+import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.ts'
+import { ALL_ROWS } from '../../../../src/features/kv/core/row.ts'
+import { BUCKET_HASH_BYTES } from '../../../../src/features/kv/core/streaming/bucket-hashes.ts'
 import {
   AddressedRequest,
   DifferencesRequest,
   encodeRowBatch,
   HandoverRequest,
   StreamingRequest,
-} from '../../../../src/features/kv/core/streaming/streaming-codec.js'
+} from '../../../../src/features/kv/core/streaming/streaming-codec.ts'
 import {
   HANDOVER_METHOD,
   STREAM_DIFFERENCES_METHOD,
   STREAM_ROWS_METHOD,
   StreamingSource,
-} from '../../../../src/features/kv/core/streaming/streaming-source.js'
-import { encodeRowVersion } from '../../../../src/features/kv/core/version.js'
-import { bootstrapRing, hostIdFor } from '../../../cluster/fixture.js'
-import { TIMESTAMP } from './data-cluster/data-cluster.js'
-import type { DataNode } from './data-cluster/data-node.js'
-import { startWithRowServices } from './data-cluster/layouts.js'
-import { joinNodes } from './data-cluster/movements.js'
+} from '../../../../src/features/kv/core/streaming/streaming-source.ts'
+import { encodeRowVersion } from '../../../../src/features/kv/core/version.ts'
+import { bootstrapRing, hostIdFor } from '../../../cluster/fixture.ts'
+import { TIMESTAMP } from './data-cluster/data-cluster.ts'
+import type { DataNode } from './data-cluster/data-node.ts'
+import { startWithRowServices } from './data-cluster/layouts.ts'
+import { joinNodes } from './data-cluster/movements.ts'
 
 const LOST_ROWS = REPLICA_RULES['lost-rows'].reason
 

@@ -1,7 +1,7 @@
 /** Rows and a log for tests. They need no socket or disk. */
-import type { Entry } from '../../../../src/base/storage.js'
-import { encodeRowEntry } from '../../../../src/features/kv/core/row.js'
-import type { Logged, Position, Wal } from '../../../../src/features/kv/core/wal.js'
+import type { Entry } from '../../../../src/base/storage.ts'
+import { encodeRowEntry } from '../../../../src/features/kv/core/row.ts'
+import type { Logged, Position, Wal } from '../../../../src/features/kv/core/wal.ts'
 
 /** An in-memory write-ahead log. */
 export class MemoryWal implements Wal {

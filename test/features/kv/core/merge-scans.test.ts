@@ -1,10 +1,10 @@
 /** Compares the merged scan of several stores with a simple map model. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import { mergeScans } from '../../../../src/features/kv/core/store/merge-scans.js'
-import type { Entry } from '../../../../src/base/storage.js'
-import { encodeRowVersion } from '../../../../src/features/kv/core/version.js'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { mergeScans } from '../../../../src/features/kv/core/store/merge-scans.ts'
+import type { Entry } from '../../../../src/base/storage.ts'
+import { encodeRowVersion } from '../../../../src/features/kv/core/version.ts'
 
 const HOST = '00000000-0000-0000-0000-000000000001'
 

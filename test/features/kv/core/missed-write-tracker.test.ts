@@ -3,20 +3,20 @@
  * several coordinators merge, and when an entry is cleared.
  */
 import { expect, test } from '@jest/globals'
-import { MISSED_WRITES_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import type { Outage } from '../../../../src/reports/outage.js'
-import { checkDataRisks } from '../../../../src/features/doctor/core/data-risks.js'
-import { MissedWriteTracker } from '../../../../src/features/kv/core/requests/missed-write-tracker.js'
+import { MISSED_WRITES_METADATA_KEY } from '../../../../src/base/metadata-keys.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import type { Outage } from '../../../../src/reports/outage.ts'
+import { checkDataRisks } from '../../../../src/features/doctor/core/data-risks.ts'
+import { MissedWriteTracker } from '../../../../src/features/kv/core/requests/missed-write-tracker.ts'
 import {
   encodeMissedWrites,
   collectMissedWrites,
   type MissedWrites,
-} from '../../../../src/reports/missed-writes-metadata.js'
-import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
-import { getKeyspaceLabel } from '../../../../src/cluster/record/record.js'
-import type { GossipView, MemberView } from '../../../../src/gossip/view.js'
-import { networkTopologyStrategy } from '../../../../src/ring/replication.js'
+} from '../../../../src/reports/missed-writes-metadata.ts'
+import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.ts'
+import { getKeyspaceLabel } from '../../../../src/cluster/record/record.ts'
+import type { GossipView, MemberView } from '../../../../src/gossip/view.ts'
+import { networkTopologyStrategy } from '../../../../src/ring/replication.ts'
 import {
   applyChanges,
   createAllAcks,
@@ -25,7 +25,7 @@ import {
   hostIdFor,
   createJoiningNode,
   withKeyspace,
-} from '../../../cluster/fixture.js'
+} from '../../../cluster/fixture.ts'
 
 const MINUTE_MS = 60_000
 const NOW = 1_000 * MINUTE_MS

@@ -3,12 +3,12 @@
  * down, rejected it or were unreachable.
  */
 import { expect, test } from '@jest/globals'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { DataPlane } from '../../../../src/features/kv/core/requests/data-plane.js'
-import type { PlaneEffect } from '../../../../src/features/kv/core/requests/plane-effects.js'
-import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
-import type { ReplicaResponse } from '../../../../src/features/kv/core/requests/request.js'
-import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { DataPlane } from '../../../../src/features/kv/core/requests/data-plane.ts'
+import type { PlaneEffect } from '../../../../src/features/kv/core/requests/plane-effects.ts'
+import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.ts'
+import type { ReplicaResponse } from '../../../../src/features/kv/core/requests/request.ts'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.ts'
 
 /** Starts a write at TWO with a deadline of 1000 on four replicas, one local and three remote. */
 function startWrite() {

@@ -5,19 +5,19 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
 import {
   Coordinator,
   type CoordinatorEffect,
   type RowOperationOutcome,
-} from '../../../../src/features/kv/core/requests/coordinator.js'
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
+} from '../../../../src/features/kv/core/requests/coordinator.ts'
+import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
 import type {
   ReplicaResponse,
   ReplicaCommand,
-} from '../../../../src/features/kv/core/requests/request.js'
-import { encodeRowKey } from '../../../../src/features/kv/core/row.js'
+} from '../../../../src/features/kv/core/requests/request.ts'
+import { encodeRowKey } from '../../../../src/features/kv/core/row.ts'
 import {
   applyChanges,
   createAllAcks,
@@ -26,11 +26,11 @@ import {
   hostIdFor,
   createJoiningNode,
   withKeyspace,
-} from '../../../cluster/fixture.js'
-import { DEFAULT_KEY } from './data-cluster/clients.js'
-import { NO_LOSS, RandomConditions } from './data-cluster/conditions.js'
-import { DataCluster } from './data-cluster/data-cluster.js'
-import { sample } from '../../../harness/soak.js'
+} from '../../../cluster/fixture.ts'
+import { DEFAULT_KEY } from './data-cluster/clients.ts'
+import { NO_LOSS, RandomConditions } from './data-cluster/conditions.ts'
+import { DataCluster } from './data-cluster/data-cluster.ts'
+import { sample } from '../../../harness/soak.ts'
 
 const NAMES = ['n1', 'n2', 'n3', 'n4'] as const
 type Name = (typeof NAMES)[number]

@@ -2,12 +2,12 @@
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
 import { setImmediate } from 'node:timers/promises'
-import type { Change, Entry } from '../../../../src/base/storage.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import { ALL_ROWS, encodeRowEntry } from '../../../../src/features/kv/core/row.js'
-import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
-import type { RowGuard } from '../../../../src/features/kv/core/version.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
+import type { Change, Entry } from '../../../../src/base/storage.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
+import { ALL_ROWS, encodeRowEntry } from '../../../../src/features/kv/core/row.ts'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.ts'
+import type { RowGuard } from '../../../../src/features/kv/core/version.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
 
 const NOON = 1_800_000_000_000
 const FENCE = { lock: 'leader', token: 1 }

@@ -3,33 +3,33 @@
  * different replicas run during a ring change, under lost messages, skewed clocks and faulty nodes.
  */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.js'
-import { Random } from '../../../../src/base/random.js'
-import { StopSignal } from '../../../../src/base/timers.js'
-import type { RingChange } from '../../../../src/cluster/change-request.js'
-import { getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.js'
-import { decodeRowLocation } from '../../../../src/features/kv/core/row.js'
-import type { Member } from '../../../../src/ring/member.js'
-import { networkTopologyStrategy } from '../../../../src/ring/replication.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import { Random } from '../../../../src/base/random.ts'
+import { StopSignal } from '../../../../src/base/timers.ts'
+import type { RingChange } from '../../../../src/cluster/change-request.ts'
+import { getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.ts'
+import { decodeRowLocation } from '../../../../src/features/kv/core/row.ts'
+import type { Member } from '../../../../src/ring/member.ts'
+import { networkTopologyStrategy } from '../../../../src/ring/replication.ts'
 import {
   applyChanges,
   createAllAcks,
   createJoiningNode,
   hostIdFor,
-} from '../../../cluster/fixture.js'
-import { sample } from '../../../harness/soak.js'
-import { describeResult } from './data-cluster/clients.js'
-import { NO_LOSS, RandomConditions } from './data-cluster/conditions.js'
-import type { DataCluster } from './data-cluster/data-cluster.js'
-import { nameOf } from './data-cluster/gossip.js'
+} from '../../../cluster/fixture.ts'
+import { sample } from '../../../harness/soak.ts'
+import { describeResult } from './data-cluster/clients.ts'
+import { NO_LOSS, RandomConditions } from './data-cluster/conditions.ts'
+import type { DataCluster } from './data-cluster/data-cluster.ts'
+import { nameOf } from './data-cluster/gossip.ts'
 import {
   startWithRowServices,
   TOKENS_PER_NODE,
   type CountByDatacenter,
-} from './data-cluster/layouts.js'
-import { listStreamingTargets, streamTo } from './data-cluster/movements.js'
+} from './data-cluster/layouts.ts'
+import { listStreamingTargets, streamTo } from './data-cluster/movements.ts'
 
 const LAYOUTS: readonly (readonly [sizes: CountByDatacenter, factors: CountByDatacenter])[] = [
   [{ dc1: 6 }, { dc1: 3 }],

@@ -1,16 +1,16 @@
 /** Runs random clients and faults on a `DataCluster`, and judges what the clients saw. */
-import { findLinearizabilityViolation } from '../../../../simulations/checkers/linearizability.js'
-import type { Millis } from '../../../../src/base/machine.js'
-import { Random } from '../../../../src/base/random.js'
-import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.js'
-import { MIN_DIGESTED_VERSION_BYTES } from '../../../../src/features/kv/core/requests/digest-reads.js'
-import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
-import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.js'
-import type { ClientOperation } from './data-cluster/clients.js'
-import { RandomConditions } from './data-cluster/conditions.js'
-import { DataCluster } from './data-cluster/data-cluster.js'
-import type { DataNode } from './data-cluster/data-node.js'
-import { START_TIME } from './data-cluster/gossip.js'
+import { findLinearizabilityViolation } from '../../../../simulations/checkers/linearizability.ts'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { Random } from '../../../../src/base/random.ts'
+import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.ts'
+import { MIN_DIGESTED_VERSION_BYTES } from '../../../../src/features/kv/core/requests/digest-reads.ts'
+import { ALL_ROWS } from '../../../../src/features/kv/core/row.ts'
+import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.ts'
+import type { ClientOperation } from './data-cluster/clients.ts'
+import { RandomConditions } from './data-cluster/conditions.ts'
+import { DataCluster } from './data-cluster/data-cluster.ts'
+import type { DataNode } from './data-cluster/data-node.ts'
+import { START_TIME } from './data-cluster/gossip.ts'
 
 const OPERATIONS = 60
 const FAULT_KINDS = ['restart', 'down', 'relay', 'slow', 'clock', 'barrier'] as const

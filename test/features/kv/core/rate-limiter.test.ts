@@ -1,10 +1,10 @@
 /** Tests the rate limiter and the time slicer, which throttle streaming and repair. */
 import { describe, expect, test } from '@jest/globals'
-import { ClientLoad } from '../../../../src/features/kv/core/client-load.js'
-import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
-import { TimeSlicer } from '../../../../src/features/kv/core/time-slicer.js'
-import { VirtualTime } from '../../../harness/virtual-time.js'
-import { ManualClock } from './manual-clock.js'
+import { ClientLoad } from '../../../../src/features/kv/core/client-load.ts'
+import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.ts'
+import { TimeSlicer } from '../../../../src/features/kv/core/time-slicer.ts'
+import { VirtualTime } from '../../../harness/virtual-time.ts'
+import { ManualClock } from './manual-clock.ts'
 
 const MIB = 2 ** 20
 const BATCH_BYTES = 240 * 1024

@@ -1,11 +1,11 @@
 /** Tests that the work for a repair round does not grow with the segments, and that priorities hold. */
 import { expect, test } from '@jest/globals'
-import { assertDefined, at } from '../../../../src/base/assert.js'
-import { MemberLifetime } from '../../../../src/base/member-lifetime.js'
-import { RepairSchedule } from '../../../../src/features/kv/core/repair/schedule.js'
-import { computeRepairSegments } from '../../../../src/features/kv/core/repair/segment.js'
-import { TombstoneCounts } from '../../../../src/features/kv/core/repair/tombstone-counts.js'
-import { bootstrapRing, hostIdFor, withKeyspaces } from '../../../cluster/fixture.js'
+import { assertDefined, at } from '../../../../src/base/assert.ts'
+import { MemberLifetime } from '../../../../src/base/member-lifetime.ts'
+import { RepairSchedule } from '../../../../src/features/kv/core/repair/schedule.ts'
+import { computeRepairSegments } from '../../../../src/features/kv/core/repair/segment.ts'
+import { TombstoneCounts } from '../../../../src/features/kv/core/repair/tombstone-counts.ts'
+import { bootstrapRing, hostIdFor, withKeyspaces } from '../../../cluster/fixture.ts'
 
 const { record } = withKeyspaces(bootstrapRing('n1', 'n2', 'n3'), 256)
 const self = hostIdFor('n1')

@@ -7,24 +7,24 @@
  * must neither delete a live row nor raise the watermark of a replica that still lacks it.
  */
 import { describe, expect, test } from '@jest/globals'
-import { at, assertDefined } from '../../../../src/base/assert.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { getKeyspaceLabel } from '../../../../src/cluster/record/record.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
-import { TimeSlicer } from '../../../../src/features/kv/core/time-slicer.js'
-import { RepairReplica } from '../../../../src/features/kv/core/repair/repair-replica.js'
-import { RepairLeader } from '../../../../src/features/kv/core/repair/round.js'
+import { at, assertDefined } from '../../../../src/base/assert.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { getKeyspaceLabel } from '../../../../src/cluster/record/record.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
+import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.ts'
+import { TimeSlicer } from '../../../../src/features/kv/core/time-slicer.ts'
+import { RepairReplica } from '../../../../src/features/kv/core/repair/repair-replica.ts'
+import { RepairLeader } from '../../../../src/features/kv/core/repair/round.ts'
 import {
   encodeRowEntry,
   getRangeSpans,
   decodeRowToken,
-} from '../../../../src/features/kv/core/row.js'
-import type { Entry } from '../../../../src/base/storage.js'
-import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
-import { decodeRowVersion } from '../../../../src/features/kv/core/version.js'
-import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
-import { sample } from '../../../harness/soak.js'
+} from '../../../../src/features/kv/core/row.ts'
+import type { Entry } from '../../../../src/base/storage.ts'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.ts'
+import { decodeRowVersion } from '../../../../src/features/kv/core/version.ts'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.ts'
+import { sample } from '../../../harness/soak.ts'
 
 const WRITTEN_AT = 5
 const LAST_REPAIRED_AT = 500_000

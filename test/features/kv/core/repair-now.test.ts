@@ -3,9 +3,9 @@
  * nodes are reported.
  */
 import { expect, test } from '@jest/globals'
-import { RepairNow } from '../../../../src/features/kv/core/repair/repair-now.js'
-import { RpcError } from '../../../../src/base/rpc.js'
-import { bootstrapRing, hostIdFor } from '../../../cluster/fixture.js'
+import { RepairNow } from '../../../../src/features/kv/core/repair/repair-now.ts'
+import { RpcError } from '../../../../src/base/rpc.ts'
+import { bootstrapRing, hostIdFor } from '../../../cluster/fixture.ts'
 
 const { record } = bootstrapRing('n1', 'n2', 'n3', 'n4')
 

@@ -6,46 +6,46 @@ import { expect, jest, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import { Random } from '../../../../src/base/random.js'
-import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { Random } from '../../../../src/base/random.ts'
+import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.ts'
 import {
   ALL_ROWS,
   encodeRowEntry,
   getRangeSpans,
   decodeRowToken,
-} from '../../../../src/features/kv/core/row.js'
-import type { Entry, Span, Storage } from '../../../../src/base/storage.js'
-import { decodeRowVersion } from '../../../../src/features/kv/core/version.js'
-import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.js'
-import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
-import { TimeSlicer } from '../../../../src/features/kv/core/time-slicer.js'
-import { RepairReplica } from '../../../../src/features/kv/core/repair/repair-replica.js'
+} from '../../../../src/features/kv/core/row.ts'
+import type { Entry, Span, Storage } from '../../../../src/base/storage.ts'
+import { decodeRowVersion } from '../../../../src/features/kv/core/version.ts'
+import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.ts'
+import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.ts'
+import { TimeSlicer } from '../../../../src/features/kv/core/time-slicer.ts'
+import { RepairReplica } from '../../../../src/features/kv/core/repair/repair-replica.ts'
 import {
   computeRepairSegments,
   type RepairSegment,
-} from '../../../../src/features/kv/core/repair/segment.js'
+} from '../../../../src/features/kv/core/repair/segment.ts'
 import type {
   RepairRoundRequest,
   RepairResponse,
-} from '../../../../src/features/kv/core/repair/repair-messages.js'
+} from '../../../../src/features/kv/core/repair/repair-messages.ts'
 import {
   encodeRepairRequest,
   decodeRepairRequest,
   decodeRepairResponse,
   encodeRepairResponse,
-} from '../../../../src/features/kv/core/repair/repair-messages.js'
+} from '../../../../src/features/kv/core/repair/repair-messages.ts'
 import {
   RepairLeader,
   type RepairRoundResult,
-} from '../../../../src/features/kv/core/repair/round.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import { rangeContains } from '../../../../src/ring/range.js'
-import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
-import { sample, seeds } from '../../../harness/soak.js'
+} from '../../../../src/features/kv/core/repair/round.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import { rangeContains } from '../../../../src/ring/range.ts'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.ts'
+import { sample, seeds } from '../../../harness/soak.ts'
 
 const NAMES = ['n1', 'n2', 'n3']
 const NOW = 1_000_000

@@ -3,15 +3,15 @@
  * that detects a mismatch.
  */
 import { expect, test } from '@jest/globals'
-import { MemberLifetime } from '../../../../src/base/member-lifetime.js'
-import { assertDefined } from '../../../../src/base/assert.js'
+import { MemberLifetime } from '../../../../src/base/member-lifetime.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
 import {
   REPAIR_INTERVAL_MS,
   RepairSchedule,
-} from '../../../../src/features/kv/core/repair/schedule.js'
-import { rangeFraction } from '../../../../src/ring/range.js'
-import { nextToken } from '../../../../src/ring/token.js'
-import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
+} from '../../../../src/features/kv/core/repair/schedule.ts'
+import { rangeFraction } from '../../../../src/ring/range.ts'
+import { nextToken } from '../../../../src/ring/token.ts'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.ts'
 
 const untilLeavesRing = new MemberLifetime<string>()
 const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)

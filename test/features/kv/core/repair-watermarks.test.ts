@@ -1,16 +1,16 @@
 /** Compares the range map of repair watermarks with a simple per-key model under random updates. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import { Random } from '../../../../src/base/random.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { Random } from '../../../../src/base/random.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
 import {
   WATERMARK_KEYS_SPAN,
   WatermarkMap,
   NO_WATERMARKS,
   raiseWatermarksTo,
   type RepairWatermarks,
-} from '../../../../src/features/kv/core/store/repair-watermarks.js'
+} from '../../../../src/features/kv/core/store/repair-watermarks.ts'
 
 const KEY_COUNT = 12
 const keyAt = (index: number): Uint8Array => Uint8Array.of(0x61, index)

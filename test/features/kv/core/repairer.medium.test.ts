@@ -1,27 +1,27 @@
 /** Tests how the repairer reacts to other members, and when it splits repair segments. */
 import { expect, jest, test } from '@jest/globals'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { MemberLifetime } from '../../../../src/base/member-lifetime.js'
-import type { Rpc } from '../../../../src/base/rpc.js'
-import type { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { MemberLifetime } from '../../../../src/base/member-lifetime.ts'
+import type { Rpc } from '../../../../src/base/rpc.ts'
+import type { ClusterView } from '../../../../src/features/kv/core/cluster-view.ts'
 import {
   decodeRepairRequest,
   encodeRepairResponse,
-} from '../../../../src/features/kv/core/repair/repair-messages.js'
+} from '../../../../src/features/kv/core/repair/repair-messages.ts'
 import type {
   RepairRoundRequest,
   RepairResponse,
-} from '../../../../src/features/kv/core/repair/repair-messages.js'
-import { encodeNumberMetadata } from '../../../../src/features/kv/core/repair/cleanup-metadata.js'
-import { Repairer } from '../../../../src/features/kv/core/repair/repairer.js'
-import { EMPTY_SKETCH } from '../../../../src/features/kv/core/repair/sketch.js'
-import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
+} from '../../../../src/features/kv/core/repair/repair-messages.ts'
+import { encodeNumberMetadata } from '../../../../src/features/kv/core/repair/cleanup-metadata.ts'
+import { Repairer } from '../../../../src/features/kv/core/repair/repairer.ts'
+import { EMPTY_SKETCH } from '../../../../src/features/kv/core/repair/sketch.ts'
+import { ALL_ROWS } from '../../../../src/features/kv/core/row.ts'
 import {
   raiseWatermarksTo,
   WatermarkMap,
-} from '../../../../src/features/kv/core/store/repair-watermarks.js'
-import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
-import { VirtualTime } from '../../../harness/virtual-time.js'
+} from '../../../../src/features/kv/core/store/repair-watermarks.ts'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.ts'
+import { VirtualTime } from '../../../harness/virtual-time.ts'
 
 const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
 

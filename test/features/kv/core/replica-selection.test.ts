@@ -1,11 +1,11 @@
 /** Which replicas a read contacts, when it retries, and what crosses the link. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { ReplicaLatencies } from '../../../../src/features/kv/core/requests/replica-latencies.js'
-import { LOCAL_ROUND_TRIP_MS, REMOTE_ROUND_TRIP_MS } from './data-cluster/conditions.js'
-import { type DataCluster, TIMESTAMP } from './data-cluster/data-cluster.js'
-import { startDatacenters } from './data-cluster/layouts.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { ReplicaLatencies } from '../../../../src/features/kv/core/requests/replica-latencies.ts'
+import { LOCAL_ROUND_TRIP_MS, REMOTE_ROUND_TRIP_MS } from './data-cluster/conditions.ts'
+import { type DataCluster, TIMESTAMP } from './data-cluster/data-cluster.ts'
+import { startDatacenters } from './data-cluster/layouts.ts'
 
 const VALUE = 'x'.repeat(1000)
 

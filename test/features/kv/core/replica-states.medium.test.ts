@@ -3,23 +3,23 @@ import { expect, jest, test } from '@jest/globals'
 import {
   CLEANED_METADATA_KEY,
   REPLICA_STATE_METADATA_KEY,
-} from '../../../../src/base/metadata-keys.js'
-import { DEFAULT_ROW_TIMEOUT_MS } from '../../../../src/base/row-timeout.js'
-import type { Entry } from '../../../../src/base/storage.js'
-import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.js'
-import { findObsoleteRanges } from '../../../../src/cluster/changes/streaming/range-cleanup.js'
-import type { NodeEvent } from '../../../../src/node/node.js'
-import { REPLICA_RULES } from '../../../../src/reports/replica-state.js'
-import { deferred } from '../../../../src/agent/system/deferred.js'
-import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
-import { encodeNumberMetadata } from '../../../../src/features/kv/core/repair/cleanup-metadata.js'
-import { ALL_ROWS, encodeRowEntry } from '../../../../src/features/kv/core/row.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
-import { describeResult } from './data-cluster/clients.js'
-import type { DataCluster } from './data-cluster/data-cluster.js'
-import type { DataNode } from './data-cluster/data-node.js'
-import { START_TIME } from './data-cluster/gossip.js'
-import { startWithRowServices } from './data-cluster/layouts.js'
+} from '../../../../src/base/metadata-keys.ts'
+import { DEFAULT_ROW_TIMEOUT_MS } from '../../../../src/base/row-timeout.ts'
+import type { Entry } from '../../../../src/base/storage.ts'
+import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.ts'
+import { findObsoleteRanges } from '../../../../src/cluster/changes/streaming/range-cleanup.ts'
+import type { NodeEvent } from '../../../../src/node/node.ts'
+import { REPLICA_RULES } from '../../../../src/reports/replica-state.ts'
+import { deferred } from '../../../../src/agent/system/deferred.ts'
+import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.ts'
+import { encodeNumberMetadata } from '../../../../src/features/kv/core/repair/cleanup-metadata.ts'
+import { ALL_ROWS, encodeRowEntry } from '../../../../src/features/kv/core/row.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
+import { describeResult } from './data-cluster/clients.ts'
+import type { DataCluster } from './data-cluster/data-cluster.ts'
+import type { DataNode } from './data-cluster/data-node.ts'
+import { START_TIME } from './data-cluster/gossip.ts'
+import { startWithRowServices } from './data-cluster/layouts.ts'
 import {
   alterReplication,
   changeRing,
@@ -27,7 +27,7 @@ import {
   joinNodes,
   storeRows,
   streamTo,
-} from './data-cluster/movements.js'
+} from './data-cluster/movements.ts'
 
 const MINUTE_MS = 60_000
 const REPLICAS = ['n1', 'n2', 'n3']

@@ -3,19 +3,19 @@
  * before and after each write.
  */
 import { expect, test } from '@jest/globals'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { DataPlane } from '../../../../src/features/kv/core/requests/data-plane.js'
-import { Replica, type ReplicaEffect } from '../../../../src/features/kv/core/requests/replica.js'
-import type { ReplicaRowRequest } from '../../../../src/features/kv/core/requests/request.js'
-import { encodeRowKey } from '../../../../src/features/kv/core/row.js'
-import type { RingRecord } from '../../../../src/cluster/record/record.js'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { DataPlane } from '../../../../src/features/kv/core/requests/data-plane.ts'
+import { Replica, type ReplicaEffect } from '../../../../src/features/kv/core/requests/replica.ts'
+import type { ReplicaRowRequest } from '../../../../src/features/kv/core/requests/request.ts'
+import { encodeRowKey } from '../../../../src/features/kv/core/row.ts'
+import type { RingRecord } from '../../../../src/cluster/record/record.ts'
 import {
   applyChanges,
   bootstrapRing,
   hostIdFor,
   createJoiningNode,
   withKeyspace,
-} from '../../../cluster/fixture.js'
+} from '../../../cluster/fixture.ts'
 
 const first = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
 const replace = {

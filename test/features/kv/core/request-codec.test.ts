@@ -6,15 +6,15 @@ import type {
   ReplicaCommand,
   ReplicaReply,
   ReplicaRowRequest,
-} from '../../../../src/features/kv/core/requests/request.js'
+} from '../../../../src/features/kv/core/requests/request.ts'
 import {
   decodeReplicaReply,
   decodeReplicaRequest,
   encodeReplicaReply,
   encodeReplicaRequest,
-} from '../../../../src/features/kv/core/requests/request-codec.js'
-import { hostId } from '../../../cluster/arbitrary.js'
-import { anyCharacter } from '../../../harness/any-character.js'
+} from '../../../../src/features/kv/core/requests/request-codec.ts'
+import { hostId } from '../../../cluster/arbitrary.ts'
+import { anyCharacter } from '../../../harness/any-character.ts'
 
 const bytes = fc.uint8Array({ maxLength: 300 })
 const epoch = fc.nat({ max: 2 ** 31 - 1 })

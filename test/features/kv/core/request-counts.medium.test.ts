@@ -1,10 +1,10 @@
 /** Tests that the requests between nodes grow with the nodes, not with their replica sets. */
 import { expect, test } from '@jest/globals'
-import { bootstrapRing } from '../../../cluster/fixture.js'
-import { NO_LOSS, RandomConditions } from './data-cluster/conditions.js'
-import { DataCluster } from './data-cluster/data-cluster.js'
-import { withReplication } from './data-cluster/layouts.js'
-import { countRequests } from './request-counts.js'
+import { bootstrapRing } from '../../../cluster/fixture.ts'
+import { NO_LOSS, RandomConditions } from './data-cluster/conditions.ts'
+import { DataCluster } from './data-cluster/data-cluster.ts'
+import { withReplication } from './data-cluster/layouts.ts'
+import { countRequests } from './request-counts.ts'
 
 test.each([
   { nodes: 3, isJoining: false, maxRequests: 6 },

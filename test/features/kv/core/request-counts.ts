@@ -2,16 +2,16 @@
  * Counts the requests between nodes and the disk syncs that busy clients cause, in virtual time.
  * The tests and the benchmark share it.
  */
-import { assert } from '../../../../src/base/assert.js'
-import { Random } from '../../../../src/base/random.js'
+import { assert } from '../../../../src/base/assert.ts'
+import { Random } from '../../../../src/base/random.ts'
 import {
   applyChanges,
   bootstrapRing,
   createJoiningNode,
   withKeyspace,
-} from '../../../cluster/fixture.js'
-import { NO_LOSS, RandomConditions } from './data-cluster/conditions.js'
-import { DataCluster } from './data-cluster/data-cluster.js'
+} from '../../../cluster/fixture.ts'
+import { NO_LOSS, RandomConditions } from './data-cluster/conditions.ts'
+import { DataCluster } from './data-cluster/data-cluster.ts'
 
 const CLIENTS = 128
 const COORDINATORS = 2

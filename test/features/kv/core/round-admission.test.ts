@@ -1,9 +1,9 @@
 /** Tests the conditions under which a replica takes part in a repair round. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.js'
-import { findRoundRejection } from '../../../../src/features/kv/core/repair/round-admission.js'
-import { computeRepairSegments } from '../../../../src/features/kv/core/repair/segment.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.ts'
+import { findRoundRejection } from '../../../../src/features/kv/core/repair/round-admission.ts'
+import { computeRepairSegments } from '../../../../src/features/kv/core/repair/segment.ts'
 import {
   applyChanges,
   finishMoves,
@@ -11,7 +11,7 @@ import {
   hostIdFor,
   createJoiningNode,
   withKeyspace,
-} from '../../../cluster/fixture.js'
+} from '../../../cluster/fixture.ts'
 
 const stableRing = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
 const label = getKeyspaceLabel(assertDefined(stableRing.record.keyspaces[0], 'a keyspace'))

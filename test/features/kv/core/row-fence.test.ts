@@ -1,13 +1,13 @@
 /** Tests which fencing tokens a guarded row accepts, and how two versions of a row merge. */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { compareBytes } from '../../../../src/base/byte-order.js'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
 import {
   mergeVersions,
   findRejectingFence,
   getFenceToCheck,
   withPresentedToken,
-} from '../../../../src/features/kv/core/store/row-fence.js'
+} from '../../../../src/features/kv/core/store/row-fence.ts'
 import {
   decodeRowVersion,
   encodeRowVersion,
@@ -15,8 +15,8 @@ import {
   type RowGuard,
   type RowTimestamp,
   type Version,
-} from '../../../../src/features/kv/core/version.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
+} from '../../../../src/features/kv/core/version.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
 
 const hostId = hostIdFor('n1')
 const stampAt = (millis: number): RowTimestamp => ({ millis, counter: 0, hostId })

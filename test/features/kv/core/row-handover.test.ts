@@ -2,9 +2,9 @@
  * Checks that rows handed from one node to another pass the same epoch check as client requests.
  */
 import { expect, test } from '@jest/globals'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { ClusterView, type HandoverOrigin } from '../../../../src/features/kv/core/cluster-view.js'
-import { encodeRowEntry } from '../../../../src/features/kv/core/row.js'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { ClusterView, type HandoverOrigin } from '../../../../src/features/kv/core/cluster-view.ts'
+import { encodeRowEntry } from '../../../../src/features/kv/core/row.ts'
 import {
   applyChanges,
   createAllAcks,
@@ -13,7 +13,7 @@ import {
   hostIdFor,
   createJoiningNode,
   withKeyspace,
-} from '../../../cluster/fixture.js'
+} from '../../../cluster/fixture.ts'
 
 const first = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
 const change = {

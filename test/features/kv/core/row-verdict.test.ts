@@ -4,11 +4,11 @@ import {
   judgeRow,
   type RowEvidence,
   type RowVerdict,
-} from '../../../../src/features/kv/core/store/row-verdict.js'
+} from '../../../../src/features/kv/core/store/row-verdict.ts'
 import {
   judgeStreamedRow,
   type ReplicaRow,
-} from '../../../../src/features/kv/core/streaming/disputed-rows.js'
+} from '../../../../src/features/kv/core/streaming/disputed-rows.ts'
 
 const SIZES = [1, 2, 3, 4, 5]
 const WRITTEN_AT = 10

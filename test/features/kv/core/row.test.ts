@@ -1,7 +1,7 @@
 /** Tests the binary encoding of rows, the order of storage keys, and version merging. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { compareBytes } from '../../../../src/base/byte-order.js'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
 import {
   pickNewerVersion,
   decodeRowEntry,
@@ -10,10 +10,10 @@ import {
   getRangeSpans,
   decodeRowToken,
   type Row,
-} from '../../../../src/features/kv/core/row.js'
-import { rangeContains } from '../../../../src/ring/range.js'
-import { compareTokens, tokenOf } from '../../../../src/ring/token.js'
-import { anyToken, token } from '../../../ring/arbitrary.js'
+} from '../../../../src/features/kv/core/row.ts'
+import { rangeContains } from '../../../../src/ring/range.ts'
+import { compareTokens, tokenOf } from '../../../../src/ring/token.ts'
+import { anyToken, token } from '../../../ring/arbitrary.ts'
 
 const anyKeyspace = fc.constantFrom('a', 'ab', 'shop', 'shop2', 'Z', '_', '0')
 const anyBytes = fc.uint8Array({ maxLength: 12 })

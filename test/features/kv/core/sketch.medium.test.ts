@@ -3,14 +3,14 @@
  * width.
  */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { Random } from '../../../../src/base/random.js'
-import { encodeRowEntry, decodeRowToken } from '../../../../src/features/kv/core/row.js'
-import type { Entry } from '../../../../src/base/storage.js'
-import { getSubrange } from '../../../../src/features/kv/core/repair/segment.js'
-import { Sketcher } from '../../../../src/features/kv/core/repair/sketch.js'
-import { rangeContains, type Range } from '../../../../src/ring/range.js'
-import { compareTokens, sameToken, offsetToken, type Token } from '../../../../src/ring/token.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { Random } from '../../../../src/base/random.ts'
+import { encodeRowEntry, decodeRowToken } from '../../../../src/features/kv/core/row.ts'
+import type { Entry } from '../../../../src/base/storage.ts'
+import { getSubrange } from '../../../../src/features/kv/core/repair/segment.ts'
+import { Sketcher } from '../../../../src/features/kv/core/repair/sketch.ts'
+import { rangeContains, type Range } from '../../../../src/ring/range.ts'
+import { compareTokens, sameToken, offsetToken, type Token } from '../../../../src/ring/token.ts'
 
 const BUCKET_COUNT = 256
 const LAST_TOKEN: Token = { hi: 0x7fffffff, lo: 0xffffffff }

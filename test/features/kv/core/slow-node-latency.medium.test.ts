@@ -1,13 +1,13 @@
 /** Tests that one slow node does not delay the writes of rows that it does not store. */
 import { expect, jest, test } from '@jest/globals'
-import { at } from '../../../../src/base/assert.js'
-import { Random } from '../../../../src/base/random.js'
-import { encodeRowEntry } from '../../../../src/features/kv/core/row.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { describeResult } from './data-cluster/clients.js'
-import { TIMESTAMP, type DataCluster } from './data-cluster/data-cluster.js'
-import { startDatacenters, startWithRowServices } from './data-cluster/layouts.js'
-import { filterReplicated } from './data-cluster/movements.js'
+import { at } from '../../../../src/base/assert.ts'
+import { Random } from '../../../../src/base/random.ts'
+import { encodeRowEntry } from '../../../../src/features/kv/core/row.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { describeResult } from './data-cluster/clients.ts'
+import { TIMESTAMP, type DataCluster } from './data-cluster/data-cluster.ts'
+import { startDatacenters, startWithRowServices } from './data-cluster/layouts.ts'
+import { filterReplicated } from './data-cluster/movements.ts'
 
 const WRITES = 200
 

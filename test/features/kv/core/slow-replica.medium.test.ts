@@ -5,13 +5,13 @@ import { expect, jest, test } from '@jest/globals'
 import {
   Coordinator,
   createRowFailure,
-} from '../../../../src/features/kv/core/requests/coordinator.js'
-import { WaitingClients } from '../../../../src/features/kv/core/requests/waiting-clients.js'
-import { simpleStrategy } from '../../../../src/ring/replication.js'
-import { applyChanges, bootstrapRing, withKeyspace } from '../../../cluster/fixture.js'
-import type { ClientOperation } from './data-cluster/clients.js'
-import { NO_LOSS, RandomConditions } from './data-cluster/conditions.js'
-import { DataCluster } from './data-cluster/data-cluster.js'
+} from '../../../../src/features/kv/core/requests/coordinator.ts'
+import { WaitingClients } from '../../../../src/features/kv/core/requests/waiting-clients.ts'
+import { simpleStrategy } from '../../../../src/ring/replication.ts'
+import { applyChanges, bootstrapRing, withKeyspace } from '../../../cluster/fixture.ts'
+import type { ClientOperation } from './data-cluster/clients.ts'
+import { NO_LOSS, RandomConditions } from './data-cluster/conditions.ts'
+import { DataCluster } from './data-cluster/data-cluster.ts'
 
 const RING = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5', 'n6'))
 

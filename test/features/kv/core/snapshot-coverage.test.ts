@@ -1,14 +1,14 @@
 /** Tests which nodes a cluster snapshot reads from. */
 import { expect, jest, test } from '@jest/globals'
-import { CorruptRowError } from '../../../../src/base/storage.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
-import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
-import type { DataCluster } from './data-cluster/data-cluster.js'
-import { finish } from './data-cluster/finish.js'
-import { nameOf, START_TIME } from './data-cluster/gossip.js'
-import { startWithRowServices } from './data-cluster/layouts.js'
-import { filterReplicated } from './data-cluster/movements.js'
-import { createRows } from './memory-fixtures.js'
+import { CorruptRowError } from '../../../../src/base/storage.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
+import { ALL_ROWS } from '../../../../src/features/kv/core/row.ts'
+import type { DataCluster } from './data-cluster/data-cluster.ts'
+import { finish } from './data-cluster/finish.ts'
+import { nameOf, START_TIME } from './data-cluster/gossip.ts'
+import { startWithRowServices } from './data-cluster/layouts.ts'
+import { filterReplicated } from './data-cluster/movements.ts'
+import { createRows } from './memory-fixtures.ts'
 
 async function plan(cluster: DataCluster, isPartial = false) {
   const planned = await finish(cluster, cluster.getNode('n1').services.snapshots.open(isPartial))

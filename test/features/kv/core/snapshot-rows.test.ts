@@ -3,40 +3,40 @@
  * deletion was fully repaired.
  */
 import { expect, jest, test } from '@jest/globals'
-import { serveSnapshot } from '../../../../src/features/kv/agent/snapshot-handlers.js'
-import { deferred } from '../../../../src/agent/system/deferred.js'
-import type { KvSources } from '../../../../src/features/kv/agent/kv-sources.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import type { Rpc } from '../../../../src/base/rpc.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { getKeyspaceLabel } from '../../../../src/cluster/record/record.js'
-import { MIN_TOKEN } from '../../../../src/ring/token.js'
-import { RangeCleaner } from '../../../../src/features/kv/core/streaming/range-cleaner.js'
-import { machineClock } from '../../../../src/agent/system/clock.js'
-import { scanPastCorruptRows } from '../../../../src/features/kv/core/corrupt-row-scan.js'
-import { AckGate } from '../../../../src/features/kv/core/requests/ack-gate.js'
-import { SnapshotScans } from '../../../../src/features/kv/core/streaming/snapshot-scans.js'
-import { Snapshots } from '../../../../src/features/kv/core/streaming/snapshots.js'
-import { BarrierResponse } from '../../../../src/features/kv/core/streaming/streaming-codec.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import { ClusterView } from '../../../../src/features/kv/core/cluster-view.js'
-import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.js'
-import { encodeRowEntry, getKeyspaceSpan } from '../../../../src/features/kv/core/row.js'
+import { serveSnapshot } from '../../../../src/features/kv/agent/snapshot-handlers.ts'
+import { deferred } from '../../../../src/agent/system/deferred.ts'
+import type { KvSources } from '../../../../src/features/kv/agent/kv-sources.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import type { Rpc } from '../../../../src/base/rpc.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { getKeyspaceLabel } from '../../../../src/cluster/record/record.ts'
+import { MIN_TOKEN } from '../../../../src/ring/token.ts'
+import { RangeCleaner } from '../../../../src/features/kv/core/streaming/range-cleaner.ts'
+import { machineClock } from '../../../../src/agent/system/clock.ts'
+import { scanPastCorruptRows } from '../../../../src/features/kv/core/corrupt-row-scan.ts'
+import { AckGate } from '../../../../src/features/kv/core/requests/ack-gate.ts'
+import { SnapshotScans } from '../../../../src/features/kv/core/streaming/snapshot-scans.ts'
+import { Snapshots } from '../../../../src/features/kv/core/streaming/snapshots.ts'
+import { BarrierResponse } from '../../../../src/features/kv/core/streaming/streaming-codec.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
+import { ClusterView } from '../../../../src/features/kv/core/cluster-view.ts'
+import { AdaptiveRateLimiter } from '../../../../src/features/kv/core/rate-limiter.ts'
+import { encodeRowEntry, getKeyspaceSpan } from '../../../../src/features/kv/core/row.ts'
 import {
   CorruptRowError,
   type Entry,
   type OnScanYield,
   type PointInTimeScan,
   type Span,
-} from '../../../../src/base/storage.js'
+} from '../../../../src/base/storage.ts'
 import {
   NO_WATERMARKS,
   raiseWatermarksTo,
   WatermarkMap,
-} from '../../../../src/features/kv/core/store/repair-watermarks.js'
-import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
-import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
-import { VirtualTime } from '../../../harness/virtual-time.js'
+} from '../../../../src/features/kv/core/store/repair-watermarks.ts'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.ts'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.ts'
+import { VirtualTime } from '../../../harness/virtual-time.ts'
 
 const ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
 const SHOP = getKeyspaceLabel(assertDefined(ring.record.keyspaces[0], 'a keyspace'))

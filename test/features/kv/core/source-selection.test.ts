@@ -4,12 +4,12 @@
  */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { findStreamingRejection } from '../../../../src/features/kv/core/streaming/streaming-source.js'
+import { findStreamingRejection } from '../../../../src/features/kv/core/streaming/streaming-source.ts'
 import {
   selectNextSource,
   SourceSelector,
-} from '../../../../src/features/kv/core/streaming/source-selection.js'
-import { MIN_TOKEN } from '../../../../src/ring/token.js'
+} from '../../../../src/features/kv/core/streaming/source-selection.ts'
+import { MIN_TOKEN } from '../../../../src/ring/token.ts'
 
 const task = {
   source: 'c',

@@ -1,8 +1,8 @@
 /** Tests the schedule of cleanup's compactions, on a disk whose keys stand for positions in MiB. */
 import { expect, test } from '@jest/globals'
-import type { Span } from '../../../../src/base/storage.js'
-import { StopSignal } from '../../../../src/base/timers.js'
-import { SpaceReclaimer } from '../../../../src/features/kv/core/streaming/space-reclaimer.js'
+import type { Span } from '../../../../src/base/storage.ts'
+import { StopSignal } from '../../../../src/base/timers.ts'
+import { SpaceReclaimer } from '../../../../src/features/kv/core/streaming/space-reclaimer.ts'
 
 const MIB = 1024 * 1024
 

@@ -3,22 +3,22 @@
  * every store has compared with every other.
  */
 import { expect, jest, test } from '@jest/globals'
-import { assertDefined } from '../../../../src/base/assert.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
 import {
   computeRepairSegments,
   type RepairSegment,
-} from '../../../../src/features/kv/core/repair/segment.js'
+} from '../../../../src/features/kv/core/repair/segment.ts'
 import type {
   RepairRoundRequest,
   RepairResponse,
-} from '../../../../src/features/kv/core/repair/repair-messages.js'
-import { RepairLeader } from '../../../../src/features/kv/core/repair/round.js'
+} from '../../../../src/features/kv/core/repair/repair-messages.ts'
+import { RepairLeader } from '../../../../src/features/kv/core/repair/round.ts'
 import {
   StoreReplica,
   type StoreRepairOrder,
-} from '../../../../src/features/kv/core/repair/store-replica.js'
-import type { HostId } from '../../../../src/gossip/identity.js'
-import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
+} from '../../../../src/features/kv/core/repair/store-replica.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.ts'
 
 const NOW = 1_000_000
 const NAMES = ['n1', 'n2', 'n3']

@@ -1,13 +1,13 @@
 /** Tests what a stream does with a row that one old replica has and another lacks. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../../src/base/assert.js'
-import type { Entry } from '../../../../src/base/storage.js'
-import { getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.js'
-import { ALL_ROWS, decodeRowLocation } from '../../../../src/features/kv/core/row.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
-import type { DataCluster } from './data-cluster/data-cluster.js'
-import { nameOf } from './data-cluster/gossip.js'
-import { startWithRowServices } from './data-cluster/layouts.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import type { Entry } from '../../../../src/base/storage.ts'
+import { getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.ts'
+import { ALL_ROWS, decodeRowLocation } from '../../../../src/features/kv/core/row.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
+import type { DataCluster } from './data-cluster/data-cluster.ts'
+import { nameOf } from './data-cluster/gossip.ts'
+import { startWithRowServices } from './data-cluster/layouts.ts'
 import {
   alterReplication,
   changeRing,
@@ -15,8 +15,8 @@ import {
   listStreamingTargets,
   storeRows,
   streamTo,
-} from './data-cluster/movements.js'
-import { createRows } from './memory-fixtures.js'
+} from './data-cluster/movements.ts'
+import { createRows } from './memory-fixtures.ts'
 
 const DC1 = ['n1', 'n2', 'n3']
 const DC2 = ['n4', 'n5', 'n6']

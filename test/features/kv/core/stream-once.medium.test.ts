@@ -1,21 +1,21 @@
 /** Tests that streaming sends rows once, and still merges everything that its sources have. */
 import { expect, test } from '@jest/globals'
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import { countEntryBytes, StorageError, type Entry } from '../../../../src/base/storage.js'
-import { createChangePreview } from '../../../../src/cluster/changes/preview/dry-run.js'
-import { ALL_ROWS } from '../../../../src/features/kv/core/row.js'
-import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.js'
-import { createRow, createRows } from './memory-fixtures.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
-import type { DataCluster } from './data-cluster/data-cluster.js'
-import { startWithRowServices } from './data-cluster/layouts.js'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { countEntryBytes, StorageError, type Entry } from '../../../../src/base/storage.ts'
+import { createChangePreview } from '../../../../src/cluster/changes/preview/dry-run.ts'
+import { ALL_ROWS } from '../../../../src/features/kv/core/row.ts'
+import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.ts'
+import { createRow, createRows } from './memory-fixtures.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
+import type { DataCluster } from './data-cluster/data-cluster.ts'
+import { startWithRowServices } from './data-cluster/layouts.ts'
 import {
   alterReplication,
   filterReplicated,
   joinNodes,
   storeRows,
   streamTo,
-} from './data-cluster/movements.js'
+} from './data-cluster/movements.ts'
 
 const DC1 = ['n1', 'n2', 'n3']
 const DC2 = ['n4', 'n5', 'n6']

@@ -1,11 +1,11 @@
 /** Tests the timestamp query of a batch of writes, against that of a single write. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { HEDGE_DELAY_MS } from '../../../../src/features/kv/core/requests/attempt-targets.js'
-import { LOCAL_ROUND_TRIP_MS } from './data-cluster/conditions.js'
-import { type DataCluster, TIMESTAMP } from './data-cluster/data-cluster.js'
-import { START_TIME } from './data-cluster/gossip.js'
-import { startDatacenters } from './data-cluster/layouts.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { HEDGE_DELAY_MS } from '../../../../src/features/kv/core/requests/attempt-targets.ts'
+import { LOCAL_ROUND_TRIP_MS } from './data-cluster/conditions.ts'
+import { type DataCluster, TIMESTAMP } from './data-cluster/data-cluster.ts'
+import { START_TIME } from './data-cluster/gossip.ts'
+import { startDatacenters } from './data-cluster/layouts.ts'
 
 const TIMEOUT_MS = 2000
 /** A timestamp query and a write. */

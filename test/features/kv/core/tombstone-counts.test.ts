@@ -1,13 +1,13 @@
 /** Tests the count of unpurged tombstones per repair segment as segment boundaries change. */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { getKeyspaceLabel } from '../../../../src/cluster/record/record.js'
-import { TombstoneCounts } from '../../../../src/features/kv/core/repair/tombstone-counts.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { getKeyspaceLabel } from '../../../../src/cluster/record/record.ts'
+import { TombstoneCounts } from '../../../../src/features/kv/core/repair/tombstone-counts.ts'
 import {
   splitRangeEvenly,
   computeRepairSegments,
-} from '../../../../src/features/kv/core/repair/segment.js'
-import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.js'
+} from '../../../../src/features/kv/core/repair/segment.ts'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../../cluster/fixture.ts'
 
 const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
 const keyspace = getKeyspaceLabel(assertDefined(record.keyspaces[0], 'a keyspace'))

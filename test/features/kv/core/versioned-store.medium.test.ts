@@ -4,21 +4,21 @@
  */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { compareBytes } from '../../../../src/base/byte-order.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import { WATERMARK_KEYS_SPAN } from '../../../../src/features/kv/core/store/repair-watermarks.js'
-import { MAX_GROUP_COMMIT_BYTES } from '../../../../src/features/kv/core/store/commit-queue.js'
-import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
-import { encodeRowEntry } from '../../../../src/features/kv/core/row.js'
-import type { WriteResult } from '../../../../src/features/kv/core/store/write-rules.js'
-import { decodeRowVersion } from '../../../../src/features/kv/core/version.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
+import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
+import { WATERMARK_KEYS_SPAN } from '../../../../src/features/kv/core/store/repair-watermarks.ts'
+import { MAX_GROUP_COMMIT_BYTES } from '../../../../src/features/kv/core/store/commit-queue.ts'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.ts'
+import { encodeRowEntry } from '../../../../src/features/kv/core/row.ts'
+import type { WriteResult } from '../../../../src/features/kv/core/store/write-rules.ts'
+import { decodeRowVersion } from '../../../../src/features/kv/core/version.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
 import {
   CorruptRowError,
   type Change,
   type Entry,
   type Span,
-} from '../../../../src/base/storage.js'
+} from '../../../../src/base/storage.ts'
 
 const ALL = { from: new Uint8Array(), to: null }
 

@@ -6,10 +6,10 @@ import { expect, test } from '@jest/globals'
 import {
   createWatermarkAdoption,
   findPurgedRows,
-} from '../../../../src/features/kv/core/streaming/span-transfer.js'
-import { withPresentedToken } from '../../../../src/features/kv/core/store/row-fence.js'
-import { encodeRowEntry } from '../../../../src/features/kv/core/row.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
+} from '../../../../src/features/kv/core/streaming/span-transfer.ts'
+import { withPresentedToken } from '../../../../src/features/kv/core/store/row-fence.ts'
+import { encodeRowEntry } from '../../../../src/features/kv/core/row.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
 
 test('the write barrier is adopted before streaming and the purge watermark after, and neither decreases', () => {
   const source = { writeBarrier: 20, purgeWatermark: 10 }

@@ -3,32 +3,32 @@
  * unknown.
  */
 import { expect, jest, test } from '@jest/globals'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { encodeRecord } from '../../../../src/cluster/record/record-codec.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { getKeyspaceLabel } from '../../../../src/cluster/record/record.js'
-import { getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.js'
-import { networkTopologyStrategy } from '../../../../src/ring/replication.js'
-import { compareHlcTimes, MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.js'
-import type { PutRequest } from '../../../../src/features/kv/core/requests/client-request.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { encodeRecord } from '../../../../src/cluster/record/record-codec.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { getKeyspaceLabel } from '../../../../src/cluster/record/record.ts'
+import { getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.ts'
+import { networkTopologyStrategy } from '../../../../src/ring/replication.ts'
+import { compareHlcTimes, MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.ts'
+import type { PutRequest } from '../../../../src/features/kv/core/requests/client-request.ts'
 import {
   Coordinator,
   type CoordinatorEffect,
-} from '../../../../src/features/kv/core/requests/coordinator.js'
-import type { PutResult } from '../../../../src/features/kv/core/requests/key-value.js'
-import { encodeRowEntry, decodeRowLocation } from '../../../../src/features/kv/core/row.js'
+} from '../../../../src/features/kv/core/requests/coordinator.ts'
+import type { PutResult } from '../../../../src/features/kv/core/requests/key-value.ts'
+import { encodeRowEntry, decodeRowLocation } from '../../../../src/features/kv/core/row.ts'
 import {
   applyChanges,
   bootstrapRing,
   hostIdFor,
   createJoiningNode,
   withKeyspace,
-} from '../../../cluster/fixture.js'
-import { describeResult } from './data-cluster/clients.js'
-import { LOCAL_ROUND_TRIP_MS } from './data-cluster/conditions.js'
-import { DataCluster } from './data-cluster/data-cluster.js'
-import { START_TIME } from './data-cluster/gossip.js'
-import { startWithRowServices } from './data-cluster/layouts.js'
+} from '../../../cluster/fixture.ts'
+import { describeResult } from './data-cluster/clients.ts'
+import { LOCAL_ROUND_TRIP_MS } from './data-cluster/conditions.ts'
+import { DataCluster } from './data-cluster/data-cluster.ts'
+import { START_TIME } from './data-cluster/gossip.ts'
+import { startWithRowServices } from './data-cluster/layouts.ts'
 
 const APPLE = {
   keyspace: 'shop',

@@ -3,17 +3,17 @@
  * which rows are exempt from both.
  */
 import { expect, test } from '@jest/globals'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.js'
-import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.js'
-import { encodeRowEntry } from '../../../../src/features/kv/core/row.js'
-import type { Change, Entry } from '../../../../src/base/storage.js'
-import { decodeRowVersion, type Version } from '../../../../src/features/kv/core/version.js'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
+import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.ts'
+import { encodeRowEntry } from '../../../../src/features/kv/core/row.ts'
+import type { Change, Entry } from '../../../../src/base/storage.ts'
+import { decodeRowVersion, type Version } from '../../../../src/features/kv/core/version.ts'
 import {
   NO_WATERMARKS,
   raiseWatermarksTo,
-} from '../../../../src/features/kv/core/store/repair-watermarks.js'
-import { purgeIfBelowWatermark } from '../../../../src/features/kv/core/store/write-rules.js'
+} from '../../../../src/features/kv/core/store/repair-watermarks.ts'
+import { purgeIfBelowWatermark } from '../../../../src/features/kv/core/store/write-rules.ts'
 
 const HOST = '00000000-0000-0000-0000-000000000007'
 const ALL = { from: Uint8Array.of(0x30), to: null }

@@ -3,20 +3,20 @@
  * and must not change once a replica may have stored it.
  */
 import { expect, test } from '@jest/globals'
-import { MAX_CLOCK_AHEAD_MS, type HlcTime } from '../../../../src/features/kv/core/hybrid-clock.js'
+import { MAX_CLOCK_AHEAD_MS, type HlcTime } from '../../../../src/features/kv/core/hybrid-clock.ts'
 import type {
   ReplicaOperation,
   RowOperationOutcome,
-} from '../../../../src/features/kv/core/requests/coordinator.js'
+} from '../../../../src/features/kv/core/requests/coordinator.ts'
 import type {
   TimestampSource,
   RequestSteps,
-} from '../../../../src/features/kv/core/requests/steps.js'
-import { writeRowSteps } from '../../../../src/features/kv/core/requests/write-steps.js'
-import { encodeRowEntry } from '../../../../src/features/kv/core/row.js'
-import type { RowTimestamp } from '../../../../src/features/kv/core/version.js'
-import type { Entry } from '../../../../src/base/storage.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
+} from '../../../../src/features/kv/core/requests/steps.ts'
+import { writeRowSteps } from '../../../../src/features/kv/core/requests/write-steps.ts'
+import { encodeRowEntry } from '../../../../src/features/kv/core/row.ts'
+import type { RowTimestamp } from '../../../../src/features/kv/core/version.ts'
+import type { Entry } from '../../../../src/base/storage.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
 
 const NOON = 1_800_000_000_000
 const self = hostIdFor('n1')

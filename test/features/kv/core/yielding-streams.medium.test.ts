@@ -1,11 +1,11 @@
 /** Tests that both ends of a stream yield to the requests that their node serves. */
 import { expect, test } from '@jest/globals'
-import type { Millis } from '../../../../src/base/machine.js'
-import { encodeUtf8 } from '../../../../src/base/utf8.js'
-import { encodeRowEntry } from '../../../../src/features/kv/core/row.js'
-import { hostIdFor } from '../../../cluster/fixture.js'
-import { startWithRowServices } from './data-cluster/layouts.js'
-import { joinNodes, storeRows, streamTo } from './data-cluster/movements.js'
+import type { Millis } from '../../../../src/base/machine.ts'
+import { encodeUtf8 } from '../../../../src/base/utf8.ts'
+import { encodeRowEntry } from '../../../../src/features/kv/core/row.ts'
+import { hostIdFor } from '../../../cluster/fixture.ts'
+import { startWithRowServices } from './data-cluster/layouts.ts'
+import { joinNodes, storeRows, streamTo } from './data-cluster/movements.ts'
 
 const MIB = 1024 * 1024
 const REQUEST_INTERVAL_MS: Millis = 200

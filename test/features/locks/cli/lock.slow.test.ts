@@ -3,11 +3,11 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { runCli } from '../../../../src/cli/run.js'
-import { until } from '../../../harness/until.js'
-import { FakeContext } from '../../../cli/fake-context.js'
-import { StubAgent, sendJsonLine } from '../../../cli/stub-agent.js'
-import { freeAddress } from '../../../harness/ports.js'
+import { runCli } from '../../../../src/cli/run.ts'
+import { until } from '../../../harness/until.ts'
+import { FakeContext } from '../../../cli/fake-context.ts'
+import { StubAgent, sendJsonLine } from '../../../cli/stub-agent.ts'
+import { freeAddress } from '../../../harness/ports.ts'
 
 interface LockResult {
   readonly code: number

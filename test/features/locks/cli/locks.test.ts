@@ -1,9 +1,9 @@
 /** Tests `murmur locks` and `murmur explain lock` against a stub agent. */
 import { expect, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { runCli } from '../../../../src/cli/run.js'
-import { until } from '../../../harness/until.js'
-import { FakeContext, makeHostId, sendJson, withServer } from '../../../cli/fake-context.js'
+import { runCli } from '../../../../src/cli/run.ts'
+import { until } from '../../../harness/until.ts'
+import { FakeContext, makeHostId, sendJson, withServer } from '../../../cli/fake-context.ts'
 
 const since = '2026-03-01T11:59:50.000Z'
 /**

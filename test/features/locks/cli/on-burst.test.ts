@@ -3,16 +3,16 @@
  * concurrently.
  */
 import { afterEach, expect, jest, test } from '@jest/globals'
-import { CommandFailure } from '../../../../src/cli/failure.js'
+import { CommandFailure } from '../../../../src/cli/failure.ts'
 import type {
   AgentLock,
   LockCommandRequest,
-} from '../../../../src/features/locks/cli/acquire-lock.js'
-import { OncePerClusterRunner } from '../../../../src/features/locks/cli/on.js'
-import { parseDisplayEvent } from '../../../../src/cli/layout/event-text.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { abortableSleep } from '../../../../src/client/when-aborted.js'
-import { FakeContext, makeHostId } from '../../../cli/fake-context.js'
+} from '../../../../src/features/locks/cli/acquire-lock.ts'
+import { OncePerClusterRunner } from '../../../../src/features/locks/cli/on.ts'
+import { parseDisplayEvent } from '../../../../src/cli/layout/event-text.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { abortableSleep } from '../../../../src/client/when-aborted.ts'
+import { FakeContext, makeHostId } from '../../../cli/fake-context.ts'
 
 const EVENT_COUNT = 300
 const RETRY_INTERVAL_MS = 10_000

@@ -7,10 +7,10 @@ import { connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Client } from '../../../../src/client/index.js'
-import { CLIENT_STOP_MS } from '../../../../src/locks/timing.js'
-import { ensureBuilt } from '../../../harness/built.js'
-import { until } from '../../../harness/until.js'
+import { Client } from '../../../../src/client/index.ts'
+import { CLIENT_STOP_MS } from '../../../../src/locks/timing.ts'
+import { ensureBuilt } from '../../../harness/built.ts'
+import { until } from '../../../harness/until.ts'
 
 beforeAll(ensureBuilt)
 

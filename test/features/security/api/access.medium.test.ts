@@ -7,19 +7,19 @@ import { readFileSync } from 'node:fs'
 import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { runAgent, type Agent } from '../../../../src/compose/agent.js'
+import { runAgent, type Agent } from '../../../../src/compose/agent.ts'
 import {
   validateGrant,
   createGrant,
   parseGrants,
-} from '../../../../src/features/security/api/grants.js'
-import { configurationOf } from '../../../../src/agent/configuration/configuration.js'
-import { silentLog } from '../../../../src/agent/events/log.js'
-import type { EmittedEvent } from '../../../../src/agent/events/event-types.js'
-import { apiHeaders } from '../../../../src/agent/api/api-headers.js'
-import { runCli } from '../../../../src/cli/run.js'
-import { FakeContext } from '../../../cli/fake-context.js'
-import { until } from '../../../harness/until.js'
+} from '../../../../src/features/security/api/grants.ts'
+import { configurationOf } from '../../../../src/agent/configuration/configuration.ts'
+import { silentLog } from '../../../../src/agent/events/log.ts'
+import type { EmittedEvent } from '../../../../src/agent/events/event-types.ts'
+import { apiHeaders } from '../../../../src/agent/api/api-headers.ts'
+import { runCli } from '../../../../src/cli/run.ts'
+import { FakeContext } from '../../../cli/fake-context.ts'
+import { until } from '../../../harness/until.ts'
 
 const ROLES = ['read', 'rows', 'operate'] as const
 

@@ -6,10 +6,10 @@ import { writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
-import { runCli } from '../../../../src/cli/run.js'
-import { createGrant } from '../../../../src/features/security/api/grants.js'
-import { setUpAgentFixture } from '../../../agent/agent-fixture.js'
-import { FakeContext, sendJson } from '../../../cli/fake-context.js'
+import { runCli } from '../../../../src/cli/run.ts'
+import { createGrant } from '../../../../src/features/security/api/grants.ts'
+import { setUpAgentFixture } from '../../../agent/agent-fixture.ts'
+import { FakeContext, sendJson } from '../../../cli/fake-context.ts'
 
 const testOnLinux = process.platform === 'linux' ? test : test.skip
 const { base, start } = setUpAgentFixture({ api: '127.0.0.1:0' })

@@ -4,9 +4,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { openKeyring } from '../../../../src/agent/disk/keyring-file.js'
-import { formatKeyLabel } from '../../../../src/agent/keys/keyring.js'
-import { runCli } from '../../../../src/cli/run.js'
+import { openKeyring } from '../../../../src/agent/disk/keyring-file.ts'
+import { formatKeyLabel } from '../../../../src/agent/keys/keyring.ts'
+import { runCli } from '../../../../src/cli/run.ts'
 import {
   agentInfo,
   clusterStatus,
@@ -15,7 +15,7 @@ import {
   sendJson,
   nodeStatus,
   withServer,
-} from '../../../cli/fake-context.js'
+} from '../../../cli/fake-context.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-code-'))
 afterAll(() => rmSync(folder, { recursive: true }))

@@ -1,14 +1,14 @@
 /** Tests `murmur key status` against a stub agent. */
 import { expect, test } from '@jest/globals'
-import { runCli } from '../../../../src/cli/run.js'
+import { runCli } from '../../../../src/cli/run.ts'
 import {
   clusterStatus,
   FakeContext,
   sendJson,
   nodeStatus,
   withServer,
-} from '../../../cli/fake-context.js'
-import { HEALTHY_DOCTOR } from '../../../cli/idle-responses.js'
+} from '../../../cli/fake-context.ts'
+import { HEALTHY_DOCTOR } from '../../../cli/idle-responses.ts'
 
 test('key status lists a stopped member, but not one that left the ring', async () => {
   const nodes = [

@@ -5,12 +5,12 @@
 import { expect, test } from '@jest/globals'
 import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { ENCRYPTION_METADATA_KEY } from '../../../../src/base/metadata-keys.js'
-import { detectOneSidedEncryption } from '../../../../src/features/security/encryption/one-sided-encryption.js'
-import type { Agent } from '../../../../src/compose/agent.js'
-import { collectSelfReportedFindings } from '../../../../src/reports/findings-metadata.js'
-import { until } from '../../../harness/until.js'
-import { setUpAgentFixture } from '../../../agent/agent-fixture.js'
+import { ENCRYPTION_METADATA_KEY } from '../../../../src/base/metadata-keys.ts'
+import { detectOneSidedEncryption } from '../../../../src/features/security/encryption/one-sided-encryption.ts'
+import type { Agent } from '../../../../src/compose/agent.ts'
+import { collectSelfReportedFindings } from '../../../../src/reports/findings-metadata.ts'
+import { until } from '../../../harness/until.ts'
+import { setUpAgentFixture } from '../../../agent/agent-fixture.ts'
 
 const KEY_1 = `1 ${'1'.repeat(64)}`
 const KEY_2 = `2 ${'2'.repeat(64)}`

@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto'
 import { expect, test } from '@jest/globals'
-import { aeadOpen, aeadSeal } from '../../../../src/features/security/encryption/cipher.js'
+import { aeadOpen, aeadSeal } from '../../../../src/features/security/encryption/cipher.ts'
 
 const fromHex = (hex: string): Buffer => Buffer.from(hex.replace(/\s/g, ''), 'hex')
 

@@ -7,15 +7,15 @@ import * as fc from 'fast-check'
 import {
   ENCRYPTION_METADATA_KEY,
   KEY_OFFER_METADATA_KEY,
-} from '../../../../src/base/metadata-keys.js'
+} from '../../../../src/base/metadata-keys.ts'
 import {
   encodeKeyOffer,
   computeRotationStep,
-} from '../../../../src/features/security/encryption/key-rotation.js'
-import { generateKey, type Key, type Keyring } from '../../../../src/agent/keys/keyring.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { formatEncryptionState } from '../../../../src/reports/encryption-metadata.js'
-import type { MetadataEntryView, GossipView, MemberView } from '../../../../src/gossip/view.js'
+} from '../../../../src/features/security/encryption/key-rotation.ts'
+import { generateKey, type Key, type Keyring } from '../../../../src/agent/keys/keyring.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { formatEncryptionState } from '../../../../src/reports/encryption-metadata.ts'
+import type { MetadataEntryView, GossipView, MemberView } from '../../../../src/gossip/view.ts'
 
 type PeerState = Pick<MemberView, 'facts' | 'gone'>
 

@@ -1,8 +1,8 @@
 /** Tests with fake timers that one agent runs its key rotation steps sequentially. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
-import { KeyRotation } from '../../../../src/features/security/encryption/key-rotation.js'
-import { generateKey, type Keyring } from '../../../../src/agent/keys/keyring.js'
-import { createTestScope } from '../../../agent/test-scope.js'
+import { KeyRotation } from '../../../../src/features/security/encryption/key-rotation.ts'
+import { generateKey, type Keyring } from '../../../../src/agent/keys/keyring.ts'
+import { createTestScope } from '../../../agent/test-scope.ts'
 
 beforeEach(() => {
   jest.useFakeTimers()

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals'
-import { MismatchSenders } from '../../../../src/features/security/encryption/mismatch-senders.js'
-import { createGossipView, createMember, fourNodeRing } from '../../../cluster/views.js'
+import { MismatchSenders } from '../../../../src/features/security/encryption/mismatch-senders.ts'
+import { createGossipView, createMember, fourNodeRing } from '../../../cluster/views.ts'
 
 const self = createMember('n1')
 const host = createMember('n9', { role: 'application-host', liveness: 'down' })

@@ -5,9 +5,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { formatKeyLine, generateKey } from '../../../../src/agent/keys/keyring.js'
-import { createMembership } from '../../../../src/entry/gossip.js'
-import { configurationOf, runAgent, type Agent } from '../../../../src/index.js'
+import { formatKeyLine, generateKey } from '../../../../src/agent/keys/keyring.ts'
+import { createMembership } from '../../../../src/entry/gossip.ts'
+import { configurationOf, runAgent, type Agent } from '../../../../src/index.ts'
 
 let folder: string
 

@@ -8,29 +8,29 @@ import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { connect, createServer as createTcpServer, type Socket } from 'node:net'
 import { createServer } from 'node:tls'
-import { KeyringCipher } from '../../../../src/features/security/encryption/keyring-cipher.js'
+import { KeyringCipher } from '../../../../src/features/security/encryption/keyring-cipher.ts'
 import {
   parseKeyring as readKeyring,
   type Keyring,
   type Mode,
-} from '../../../../src/agent/keys/keyring.js'
-import { MAX_NEW_SESSIONS_PER_SECOND } from '../../../../src/features/security/encryption/datagram-opener.js'
+} from '../../../../src/agent/keys/keyring.ts'
+import { MAX_NEW_SESSIONS_PER_SECOND } from '../../../../src/features/security/encryption/datagram-opener.ts'
 import {
   TRAFFIC_REJECTION_REASONS,
   TrafficRejections,
   type TrafficRejectionReason,
-} from '../../../../src/features/security/encryption/traffic-rejections.js'
-import { REPLAY_WINDOW_SIZE } from '../../../../src/features/security/encryption/datagram-opener.js'
-import { encodeFrameHeader } from '../../../../src/agent/net/frames.js'
-import { bindSockets } from '../../../../src/agent/net/sockets.js'
-import { AgentTransport } from '../../../../src/agent/net/transport.js'
-import { withServer } from '../../../cli/fake-context.js'
-import { servesHttp } from '../../../../src/agent/net/http-probe.js'
-import { assertDefined } from '../../../../src/base/assert.js'
-import { splitAddress } from '../../../../src/base/address.js'
-import { until } from '../../../harness/until.js'
-import { certificate, certificateKey } from './certificate.js'
-import { createTestScope } from '../../../agent/test-scope.js'
+} from '../../../../src/features/security/encryption/traffic-rejections.ts'
+import { REPLAY_WINDOW_SIZE } from '../../../../src/features/security/encryption/datagram-opener.ts'
+import { encodeFrameHeader } from '../../../../src/agent/net/frames.ts'
+import { bindSockets } from '../../../../src/agent/net/sockets.ts'
+import { AgentTransport } from '../../../../src/agent/net/transport.ts'
+import { withServer } from '../../../cli/fake-context.ts'
+import { servesHttp } from '../../../../src/agent/net/http-probe.ts'
+import { assertDefined } from '../../../../src/base/assert.ts'
+import { splitAddress } from '../../../../src/base/address.ts'
+import { until } from '../../../harness/until.ts'
+import { certificate, certificateKey } from './certificate.ts'
+import { createTestScope } from '../../../agent/test-scope.ts'
 
 const cleanups: (() => void)[] = []
 

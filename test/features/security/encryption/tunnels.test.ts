@@ -2,8 +2,8 @@
 import { expect, test } from '@jest/globals'
 import { createServer, type AddressInfo } from 'node:net'
 import { connect, type ConnectionOptions } from 'node:tls'
-import type { ClusterKey } from '../../../../src/features/security/encryption/session.js'
-import { TunnelAcceptor } from '../../../../src/features/security/encryption/tunnels.js'
+import type { ClusterKey } from '../../../../src/features/security/encryption/session.ts'
+import { TunnelAcceptor } from '../../../../src/features/security/encryption/tunnels.ts'
 
 test('a TLS session ticket is rejected after its key is removed', async () => {
   const key = { id: 7, tlsPsk: Buffer.alloc(32, 7) } as unknown as ClusterKey

@@ -1,6 +1,6 @@
-import type { Millis } from '../../../../base/machine.js'
-import { RpcError } from '../../../../base/rpc.js'
-import { machineClock } from '../../../../agent/system/clock.js'
+import type { Millis } from '../../../../base/machine.ts'
+import { RpcError } from '../../../../base/rpc.ts'
+import { machineClock } from '../../../../agent/system/clock.ts'
 
 /** The requests of an ordered lane that wait, so as not to overtake those on its last connection. */
 export class HeldRequests {

@@ -2,11 +2,11 @@
  * Creates the RPC transport through which the data plane and the embedding application call other
  * nodes.
  */
-import type { Host, RpcUse } from '../../../../agent/feature.js'
-import { RpcError, type Rpc } from '../../../../base/rpc.js'
-import { getClusterId } from '../../../../cluster/record/record.js'
-import type { Traffic } from './rpc-socket.js'
-import { TcpRpc } from './tcp-rpc.js'
+import type { Host, RpcUse } from '../../../../agent/feature.ts'
+import { RpcError, type Rpc } from '../../../../base/rpc.ts'
+import { getClusterId } from '../../../../cluster/record/record.ts'
+import type { Traffic } from './rpc-socket.ts'
+import { TcpRpc } from './tcp-rpc.ts'
 
 export type RpcHost = Pick<Host, 'node' | 'transport' | 'configuration' | 'address'>
 

@@ -3,17 +3,17 @@
  * streams by call ID. When the connection closes, all open calls fail.
  */
 import type { Socket } from 'node:net'
-import { PendingCalls, type PendingCall } from '../../core/rpc/pending-calls.js'
-import { StallWatch } from '../../core/rpc/stall-watch.js'
-import type { LinkObserver } from '../../../../base/link-observer.js'
-import type { Address, Millis } from '../../../../base/machine.js'
-import { StopSignal } from '../../../../base/timers.js'
-import { RpcError, type StreamChunk, STREAM_WINDOW_BYTES } from '../../../../base/rpc.js'
-import { machineClock, monotonic } from '../../../../agent/system/clock.js'
-import { decodeRpcRejection } from '../../core/rpc/rpc-rejection.js'
-import { DENY_CONNECTION_LIMIT, PING_METHOD, type Frame } from './rpc-frame.js'
-import { encodeRpcHandshake, RPC_MAGIC, type RpcHandshake } from './rpc-handshake.js'
-import { RpcSocket, type Traffic, type RpcCloseReason } from './rpc-socket.js'
+import { PendingCalls, type PendingCall } from '../../core/rpc/pending-calls.ts'
+import { StallWatch } from '../../core/rpc/stall-watch.ts'
+import type { LinkObserver } from '../../../../base/link-observer.ts'
+import type { Address, Millis } from '../../../../base/machine.ts'
+import { StopSignal } from '../../../../base/timers.ts'
+import { RpcError, type StreamChunk, STREAM_WINDOW_BYTES } from '../../../../base/rpc.ts'
+import { machineClock, monotonic } from '../../../../agent/system/clock.ts'
+import { decodeRpcRejection } from '../../core/rpc/rpc-rejection.ts'
+import { DENY_CONNECTION_LIMIT, PING_METHOD, type Frame } from './rpc-frame.ts'
+import { encodeRpcHandshake, RPC_MAGIC, type RpcHandshake } from './rpc-handshake.ts'
+import { RpcSocket, type Traffic, type RpcCloseReason } from './rpc-socket.ts'
 
 /**
  * Nothing waits for a connection that has been silent for this long. TCP doubles its pauses between

@@ -4,9 +4,9 @@
  * After a frame with a wrong one the connection is closed, because the next frame cannot be found.
  */
 import { crc32 } from 'node:zlib'
-import { readUint32 } from '../../../../base/bytes.js'
-import { MAX_RPC_PAYLOAD_BYTES } from '../../../../base/rpc.js'
-import { ReassemblyBuffer } from '../../../../agent/net/reassembly-buffer.js'
+import { readUint32 } from '../../../../base/bytes.ts'
+import { MAX_RPC_PAYLOAD_BYTES } from '../../../../base/rpc.ts'
+import { ReassemblyBuffer } from '../../../../agent/net/reassembly-buffer.ts'
 
 /**
  * `hello` carries the client's handshake, which the server answers with `welcome` or `deny`. A

@@ -3,20 +3,20 @@
  * sends stream chunks as the peer grants credit.
  */
 import type { Socket } from 'node:net'
-import { machineClock } from '../../../../agent/system/clock.js'
-import type { Millis } from '../../../../base/machine.js'
-import { STREAM_WINDOW_BYTES, type StreamChunk, type Service } from '../../../../base/rpc.js'
-import { encodeRpcRejection } from '../../core/rpc/rpc-rejection.js'
-import { PING_AFTER_MS } from '../../core/rpc/stall-watch.js'
-import { DENY_CONNECTION_LIMIT, type Frame } from './rpc-frame.js'
+import { machineClock } from '../../../../agent/system/clock.ts'
+import type { Millis } from '../../../../base/machine.ts'
+import { STREAM_WINDOW_BYTES, type StreamChunk, type Service } from '../../../../base/rpc.ts'
+import { encodeRpcRejection } from '../../core/rpc/rpc-rejection.ts'
+import { PING_AFTER_MS } from '../../core/rpc/stall-watch.ts'
+import { DENY_CONNECTION_LIMIT, type Frame } from './rpc-frame.ts'
 import {
   MAX_HANDSHAKE_BYTES,
   RPC_MAGIC,
   findClusterMismatch,
   decodeRpcHandshake,
-} from './rpc-handshake.js'
-import type { RpcHandshake } from './rpc-handshake.js'
-import { RpcSocket, SEND_STALL_TIMEOUT_MS, type Traffic } from './rpc-socket.js'
+} from './rpc-handshake.ts'
+import type { RpcHandshake } from './rpc-handshake.ts'
+import { RpcSocket, SEND_STALL_TIMEOUT_MS, type Traffic } from './rpc-socket.ts'
 
 /** Per connection. At this limit the server stops reading until a request completes. */
 const MAX_IN_FLIGHT_REQUESTS = 256

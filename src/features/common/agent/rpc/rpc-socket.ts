@@ -3,11 +3,11 @@
  * `waitUntilWritable`, which bounds the memory used by unsent bytes.
  */
 import type { Socket } from 'node:net'
-import { compareBytes } from '../../../../base/byte-order.js'
-import { errorCodes } from '../../../../base/error-details.js'
-import { CoalescingWriter } from '../../../../agent/net/coalescing-writer.js'
-import { MAX_RPC_FRAME_BYTES, RpcFrameDecoder, encodeRpcFrame } from './rpc-frame.js'
-import type { Frame, FrameKind, FrameFault } from './rpc-frame.js'
+import { compareBytes } from '../../../../base/byte-order.ts'
+import { errorCodes } from '../../../../base/error-details.ts'
+import { CoalescingWriter } from '../../../../agent/net/coalescing-writer.ts'
+import { MAX_RPC_FRAME_BYTES, RpcFrameDecoder, encodeRpcFrame } from './rpc-frame.ts'
+import type { Frame, FrameKind, FrameFault } from './rpc-frame.ts'
 
 /** Senders must wait while this many bytes are unsent. */
 const MAX_UNSENT_BYTES = 1024 * 1024

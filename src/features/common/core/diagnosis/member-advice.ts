@@ -3,13 +3,13 @@
  * replica and a vote, and a restarted member serves no rows until a majority of the voters has
  * responded. Both are therefore advised only once the cluster can do without the member.
  */
-import { manualStep, waitStep, type AdvisedStep } from '../../../../base/advice.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import { findRingMember, getNodeName, type RingRecord } from '../../../../cluster/record/record.js'
-import { getCommandLineName, listStepsToAbandonJoin } from '../../../../cluster/recovery-advice.js'
-import { adviseDiskRepair, listBrokenMembers, type Outage } from '../../../../reports/outage.js'
-import { computeBestCaseQuorumLoss, adviseReplacement } from '../../../../reports/quorum-loss.js'
-import { REPLICA_RULES } from '../../../../reports/replica-state.js'
+import { manualStep, waitStep, type AdvisedStep } from '../../../../base/advice.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import { findRingMember, getNodeName, type RingRecord } from '../../../../cluster/record/record.ts'
+import { getCommandLineName, listStepsToAbandonJoin } from '../../../../cluster/recovery-advice.ts'
+import { adviseDiskRepair, listBrokenMembers, type Outage } from '../../../../reports/outage.ts'
+import { computeBestCaseQuorumLoss, adviseReplacement } from '../../../../reports/quorum-loss.ts'
+import { REPLICA_RULES } from '../../../../reports/replica-state.ts'
 
 /** Returns the steps for a running member whose disk is stale. */
 export function adviseDiskReplacement(

@@ -1,6 +1,6 @@
 /** The layout of self-contained HTML report files. */
-import { escapeXml } from './svg.js'
-import { PAGE_STYLE } from './theme.js'
+import { escapeXml } from './svg.ts'
+import { PAGE_STYLE } from './theme.ts'
 
 /**
  * @param style CSS to add to the common page style

@@ -4,10 +4,10 @@
  * was received since it started, the connection may be dead. It is then retired: new requests use
  * another connection, and this one closes after its last call finishes.
  */
-import { InFlightMap } from '../../../../base/in-flight-map.js'
-import { NEVER, type Millis } from '../../../../base/machine.js'
-import type { RpcError } from '../../../../base/rpc.js'
-import type { ServiceClock } from '../../../../base/timers.js'
+import { InFlightMap } from '../../../../base/in-flight-map.ts'
+import { NEVER, type Millis } from '../../../../base/machine.ts'
+import type { RpcError } from '../../../../base/rpc.ts'
+import type { ServiceClock } from '../../../../base/timers.ts'
 
 export interface PendingCall {
   fail(error: RpcError): void

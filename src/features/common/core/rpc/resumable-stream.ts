@@ -2,9 +2,9 @@
  * A stream that survives broken connections by reopening after the last chunk that the consumer
  * received.
  */
-import type { Millis } from '../../../../base/machine.js'
-import { RpcError, type StreamChunk } from '../../../../base/rpc.js'
-import type { WorkerClock } from '../../../../base/timers.js'
+import type { Millis } from '../../../../base/machine.ts'
+import { RpcError, type StreamChunk } from '../../../../base/rpc.ts'
+import type { WorkerClock } from '../../../../base/timers.ts'
 
 /** Bounds of the exponential backoff between attempts. */
 const INITIAL_BACKOFF_MS: Millis = 20

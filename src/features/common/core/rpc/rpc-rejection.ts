@@ -1,8 +1,8 @@
 /** Encodes an error as the head (error code) and body (message) of a rejection frame. */
-import { ServiceRejection, RpcError } from '../../../../base/rpc.js'
-import { CorruptRowError, StorageError } from '../../../../base/storage.js'
-import { encodeUtf8, readUtf8 } from '../../../../base/utf8.js'
-import { errorMessage } from '../../../../base/error-details.js'
+import { ServiceRejection, RpcError } from '../../../../base/rpc.ts'
+import { CorruptRowError, StorageError } from '../../../../base/storage.ts'
+import { encodeUtf8, readUtf8 } from '../../../../base/utf8.ts'
+import { errorMessage } from '../../../../base/error-details.ts'
 
 export function encodeRpcRejection(error: unknown): readonly [head: Uint8Array, body: Uint8Array] {
   return [encodeUtf8(getErrorCode(error)), encodeUtf8(errorMessage(error))]

@@ -2,7 +2,7 @@
  * Multiplexes several services over one RPC transport. The method name's prefix before `/` selects
  * the service.
  */
-import type { Address } from '../../../../base/machine.js'
+import type { Address } from '../../../../base/machine.ts'
 import {
   ServiceRejection,
   UNKNOWN_SERVICE_CODE,
@@ -10,7 +10,7 @@ import {
   unknownStreamError,
   type StreamChunk,
   type Service,
-} from '../../../../base/rpc.js'
+} from '../../../../base/rpc.ts'
 
 export class ServiceRouter implements Service {
   /** Services by prefix; bounded by the number of services in an agent. */

@@ -4,9 +4,9 @@
  * probes. The ping tells that from a call that takes long, and the probe from a peer that is slow.
  * Neither of those would gain from a new connection.
  */
-import type { LinkObserver } from '../../../../base/link-observer.js'
-import type { Address, Millis } from '../../../../base/machine.js'
-import { getBackoffFactor, StopSignal, type WorkerClock } from '../../../../base/timers.js'
+import type { LinkObserver } from '../../../../base/link-observer.ts'
+import type { Address, Millis } from '../../../../base/machine.ts'
+import { getBackoffFactor, StopSignal, type WorkerClock } from '../../../../base/timers.ts'
 
 /** A connection is pinged once calls have been pending for this long, and nothing has arrived. */
 export const PING_AFTER_MS: Millis = 500

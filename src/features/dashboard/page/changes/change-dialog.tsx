@@ -1,19 +1,19 @@
 /** The dialog for one change: it previews the effect, then submits the change. */
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import * as v from 'valibot'
-import type { PreviewResponse } from '../../../../client/change-schemas.js'
-import { CLUSTER_ID_HEADER, HOST_ID_HEADER } from '../../../../client/identity-headers.js'
-import { DROP_WAIT_MS } from '../../../../client/keyspace-drop.js'
-import { getResponseSchema } from '../../../../client/route-types.js'
+import type { PreviewResponse } from '../../../../client/change-schemas.ts'
+import { CLUSTER_ID_HEADER, HOST_ID_HEADER } from '../../../../client/identity-headers.ts'
+import { DROP_WAIT_MS } from '../../../../client/keyspace-drop.ts'
+import { getResponseSchema } from '../../../../client/route-types.ts'
 import {
   isErrorResponse,
   formatRequestError,
   sendJsonRequest as request,
   RESPONSE_TIMEOUT_MS,
-} from '../live/api.js'
-import { CopyableCommand, AgentMessage } from '../message.js'
-import type { ChangeDraft, DraftInput } from './draft.js'
-import { Preview, summarizeOutcome } from './preview.js'
+} from '../live/api.ts'
+import { CopyableCommand, AgentMessage } from '../message.tsx'
+import type { ChangeDraft, DraftInput } from './draft.ts'
+import { Preview, summarizeOutcome } from './preview.tsx'
 
 export interface ChangeTarget {
   readonly hostId: string

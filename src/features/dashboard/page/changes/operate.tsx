@@ -4,8 +4,8 @@
  */
 import { createContext, type ComponentChildren } from 'preact'
 import { useContext, useState } from 'preact/hooks'
-import { ChangeDialog, type ChangeTarget } from './change-dialog.js'
-import type { ChangeDraft } from './draft.js'
+import { ChangeDialog, type ChangeTarget } from './change-dialog.tsx'
+import type { ChangeDraft } from './draft.ts'
 
 interface OpenDialog {
   readonly draft: ChangeDraft

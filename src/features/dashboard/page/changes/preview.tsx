@@ -2,18 +2,18 @@
  * The preview of a change: whether it would be accepted, what the nodes would own, and how much
  * data would be streamed between them.
  */
-import { formatNameList } from '../../../../cli/layout/names.js'
-import { listOwnershipChanges } from '../../../../cli/layout/ownership.js'
+import { formatNameList } from '../../../../cli/layout/names.ts'
+import { listOwnershipChanges } from '../../../../cli/layout/ownership.ts'
 import {
   explainNoStreams,
   markGuess,
   summarizeStreams,
-} from '../../../../cli/layout/planned-streams.js'
-import { formatWarnings } from '../../../../cli/layout/warnings.js'
-import type { PreviewResponse } from '../../../../client/change-schemas.js'
-import { formatOptionalBytes, formatShare } from '../format.js'
-import { AgentMessage } from '../message.js'
-import { Table } from '../table.js'
+} from '../../../../cli/layout/planned-streams.ts'
+import { formatWarnings } from '../../../../cli/layout/warnings.ts'
+import type { PreviewResponse } from '../../../../client/change-schemas.ts'
+import { formatOptionalBytes, formatShare } from '../format.ts'
+import { AgentMessage } from '../message.tsx'
+import { Table } from '../table.tsx'
 
 /** Only the largest transfers and changes of ownership are listed; the rest are counted. */
 const MAX_FLOWS_SHOWN = 10

@@ -1,6 +1,6 @@
 /** Drafts for writing and deleting a single row. */
-import { buildHttpRequest } from '../../../../client/route-types.js'
-import { formatCommandWithText, type ChangeDraft } from './draft.js'
+import { buildHttpRequest } from '../../../../client/route-types.ts'
+import { formatCommandWithText, type ChangeDraft } from './draft.ts'
 
 export interface RowRef {
   readonly keyspace: string

@@ -2,22 +2,22 @@
  * Sends the dashboard's requests to the agent that served it, with the signed-in user's API token.
  */
 import * as v from 'valibot'
-import { ClientError } from '../../../../client/client-error.js'
+import { ClientError } from '../../../../client/client-error.ts'
 import {
   readJsonBody,
   sendHttpRequest,
   type TransportInit,
   type RequestOptions,
-} from '../../../../client/request.js'
-import type { TransportResponse } from '../../../../client/response-stream.js'
+} from '../../../../client/request.ts'
+import type { TransportResponse } from '../../../../client/response-stream.ts'
 import {
   buildHttpRequest,
   getResponseSchema,
   type ResponseSchema,
   type RouteInput,
   type HttpRequestSpec,
-} from '../../../../client/route-types.js'
-import type { Route } from '../../../../client/routes.js'
+} from '../../../../client/route-types.ts'
+import type { Route } from '../../../../client/routes.ts'
 
 /** The key of the token in the session storage, which the browser clears when the tab is closed. */
 const TOKEN_STORAGE_KEY = 'murmur.token'

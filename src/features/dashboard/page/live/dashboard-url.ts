@@ -1,6 +1,6 @@
-import { isLoopback, splitAddress } from '../../../../base/address.js'
-import type { InfoResponse } from '../../../../client/response-schemas.js'
-import type { ViewNode } from './view.js'
+import { isLoopback, splitAddress } from '../../../../base/address.ts'
+import type { InfoResponse } from '../../../../client/response-schemas.ts'
+import type { ViewNode } from './view.ts'
 
 /**
  * Returns the URL of another agent's dashboard, or undefined if this browser cannot reach it. An

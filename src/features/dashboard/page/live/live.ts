@@ -2,20 +2,20 @@
  * Keeps the dashboard's state up to date. Each streamed event triggers a refresh of the view, and
  * polling every few seconds catches changes that emit no event.
  */
-import { EventParser } from '../../../../client/event-parser.js'
-import { streamText } from '../../../../client/response-stream.js'
-import { parseDisplayEvent, type DisplayEvent } from '../../../../cli/layout/event-text.js'
-import type { ClientError } from '../../../../client/client-error.js'
-import { buildHttpRequest } from '../../../../client/route-types.js'
-import { appendEvents } from '../past/history.js'
-import { DISPLAYED_EVENT_KINDS } from '../../../../cli/layout/event-phrases.js'
+import { EventParser } from '../../../../client/event-parser.ts'
+import { streamText } from '../../../../client/response-stream.ts'
+import { parseDisplayEvent, type DisplayEvent } from '../../../../cli/layout/event-text.ts'
+import type { ClientError } from '../../../../client/client-error.ts'
+import { buildHttpRequest } from '../../../../client/route-types.ts'
+import { appendEvents } from '../past/history.ts'
+import { DISPLAYED_EVENT_KINDS } from '../../../../cli/layout/event-phrases.ts'
 import {
   StepTracker,
   type ChangeSteps,
   type OutcomeFetcher,
-} from '../../../common/cli/change-steps.js'
-import { callApi, isErrorResponse, sendAuthorized } from './api.js'
-import { fetchView, type DashboardView } from './view.js'
+} from '../../../common/cli/change-steps.ts'
+import { callApi, isErrorResponse, sendAuthorized } from './api.ts'
+import { fetchView, type DashboardView } from './view.ts'
 
 export interface LiveState {
   /** The latest view; undefined until the first response. */

@@ -1,14 +1,14 @@
 /** A hook for panels that need API data beyond the shared view. */
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type * as v from 'valibot'
-import { ClientError } from '../../../../client/client-error.js'
+import { ClientError } from '../../../../client/client-error.ts'
 import {
   buildHttpRequest,
   type ResponseSchema,
   type RouteInput,
-} from '../../../../client/route-types.js'
-import type { Route } from '../../../../client/routes.js'
-import { callApi, isErrorResponse } from './api.js'
+} from '../../../../client/route-types.ts'
+import type { Route } from '../../../../client/routes.ts'
+import { callApi, isErrorResponse } from './api.ts'
 
 interface QueryResult<T> {
   /** The latest response, kept until a new one arrives. */

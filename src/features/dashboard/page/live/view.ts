@@ -1,13 +1,13 @@
 /** The view: a snapshot of everything that one agent reports about its cluster. */
 import type * as v from 'valibot'
-import type { InfoResponse, RepairStatusResponse } from '../../../../client/response-schemas.js'
+import type { InfoResponse, RepairStatusResponse } from '../../../../client/response-schemas.ts'
 import type {
   ClusterResponse,
   DoctorResponse,
   MovesResponse,
-} from '../../../../client/change-schemas.js'
-import type { ResponseSchema } from '../../../../client/route-types.js'
-import { getAgentTime, callApi } from './api.js'
+} from '../../../../client/change-schemas.ts'
+import type { ResponseSchema } from '../../../../client/route-types.ts'
+import { getAgentTime, callApi } from './api.ts'
 
 export type Status = v.InferOutput<ResponseSchema<'GET /v1/status'>>
 export type ViewNode = Status['nodes'][number]

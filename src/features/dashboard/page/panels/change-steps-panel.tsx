@@ -1,9 +1,9 @@
 /** The six steps of the latest ring changes: why each began, and who decided it. */
-import type { DisplayEvent } from '../../../../cli/layout/event-text.js'
-import { describeChange } from '../../../common/cli/change-description.js'
-import { isAnyNodeDown, type ChangeSteps } from '../../../common/cli/change-steps.js'
-import { formatTimeOfDay } from '../format.js'
-import type { DashboardView } from '../live/view.js'
+import type { DisplayEvent } from '../../../../cli/layout/event-text.ts'
+import { describeChange } from '../../../common/cli/change-description.ts'
+import { isAnyNodeDown, type ChangeSteps } from '../../../common/cli/change-steps.ts'
+import { formatTimeOfDay } from '../format.ts'
+import type { DashboardView } from '../live/view.ts'
 
 /** After this time, or while a node is down, a completed change is folded. */
 const READING_TIME_MS = 10 * 60_000

@@ -1,8 +1,8 @@
 /** The current and previous primary of each PostgreSQL database. Hidden if Patroni is not used. */
-import { formatDatabaseName } from '../../../../client/database-schemas.js'
-import { useApi } from '../live/use-api.js'
-import { Table } from '../table.js'
-import { formatCoarseAge } from '../format.js'
+import { formatDatabaseName } from '../../../../client/database-schemas.ts'
+import { useApi } from '../live/use-api.ts'
+import { Table } from '../table.tsx'
+import { formatCoarseAge } from '../format.ts'
 
 /** @param time the time of the latest view; the databases are refetched with each view */
 export function DatabasesPanel({ time }: { readonly time: number }) {

@@ -1,9 +1,9 @@
 /** Tiles with the key figures. Those about ranges and requests appear only if they apply. */
 import { useRef } from 'preact/hooks'
-import { formatBytes } from '../../../../base/quantity.js'
-import { storesData, type DashboardView } from '../live/view.js'
-import { formatOptionalBytes } from '../format.js'
-import { countNodesUp } from './nodes-up.js'
+import { formatBytes } from '../../../../base/quantity.ts'
+import { storesData, type DashboardView } from '../live/view.ts'
+import { formatOptionalBytes } from '../format.ts'
+import { countNodesUp } from './nodes-up.ts'
 
 type RequestStats = DashboardView['traffic']['reads']
 

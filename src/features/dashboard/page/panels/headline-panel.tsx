@@ -7,19 +7,19 @@ import {
   formatRestartSafety,
   formatToleranceWithHint,
   type Headline,
-} from '../../../common/cli/headline.js'
-import { msg } from '../../../../base/message.js'
-import { formatWaitReasons } from '../../../../cli/layout/names.js'
-import { countNodes } from '../../../../base/node-counts.js'
-import { ChangeButton } from '../changes/operate.js'
-import { findSuggestedDraft } from '../changes/steps.js'
-import { AgentMessage } from '../message.js'
-import { formatStepTexts, StepList } from '../step-list.js'
-import type { LiveState } from '../live/live.js'
-import { STARTUP_MS, type DashboardView } from '../live/view.js'
-import { formatTimeOfDay } from '../format.js'
-import { useApi } from '../live/use-api.js'
-import { findOutages } from './outages.js'
+} from '../../../common/cli/headline.ts'
+import { msg } from '../../../../base/message.ts'
+import { formatWaitReasons } from '../../../../cli/layout/names.ts'
+import { countNodes } from '../../../../base/node-counts.ts'
+import { ChangeButton } from '../changes/operate.tsx'
+import { findSuggestedDraft } from '../changes/steps.ts'
+import { AgentMessage } from '../message.tsx'
+import { formatStepTexts, StepList } from '../step-list.tsx'
+import type { LiveState } from '../live/live.ts'
+import { STARTUP_MS, type DashboardView } from '../live/view.ts'
+import { formatTimeOfDay } from '../format.ts'
+import { useApi } from '../live/use-api.ts'
+import { findOutages } from './outages.ts'
 
 interface HeadlinePanelProps {
   readonly liveState: LiveState

@@ -3,19 +3,19 @@
  * cluster stores no data.
  */
 
-import { formatKeyspaceSize } from '../../../../cli/layout/keyspace-size.js'
-import { listDataDatacenters } from '../../../../client/replication-factors.js'
+import { formatKeyspaceSize } from '../../../../cli/layout/keyspace-size.ts'
+import { listDataDatacenters } from '../../../../client/replication-factors.ts'
 import {
   repairDraft,
   toReplicationFlag,
   createKeyspaceDraft,
   dropKeyspaceDraft,
   keyspaceDraft,
-} from '../changes/draft.js'
-import { ChangeButton } from '../changes/operate.js'
-import { storesData, type DashboardView } from '../live/view.js'
-import { formatCoarseAge } from '../format.js'
-import { Table } from '../table.js'
+} from '../changes/draft.ts'
+import { ChangeButton } from '../changes/operate.tsx'
+import { storesData, type DashboardView } from '../live/view.ts'
+import { formatCoarseAge } from '../format.ts'
+import { Table } from '../table.tsx'
 
 export function shouldShowKeyspaces(view: DashboardView): boolean {
   return view.cluster.keyspaces.length > 0 || storesData(view)

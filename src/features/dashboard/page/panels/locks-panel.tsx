@@ -1,9 +1,9 @@
 /** The held locks with their holders, ages and waiters. Hidden until a lock is first seen. */
 import { useRef } from 'preact/hooks'
-import { useApi } from '../live/use-api.js'
-import { AgentMessage } from '../message.js'
-import { formatCoarseAge } from '../format.js'
-import { Table } from '../table.js'
+import { useApi } from '../live/use-api.ts'
+import { AgentMessage } from '../message.tsx'
+import { formatCoarseAge } from '../format.ts'
+import { Table } from '../table.tsx'
 
 const MAX_LOCKS_SHOWN = 20
 

@@ -2,14 +2,14 @@
  * The range movements and pending change requests, with their estimated completion and what each is
  * waiting for.
  */
-import { decodeChangeLabel, toCommandLabel } from '../../../../base/change-labels.js'
-import { formatBytes, formatSeconds } from '../../../../base/quantity.js'
-import type { MovesResponse } from '../../../../client/change-schemas.js'
-import { cancelDraft } from '../changes/draft.js'
-import { ChangeButton } from '../changes/operate.js'
-import { getAgentTime } from '../live/api.js'
-import { AgentMessage } from '../message.js'
-import { formatTimeOfDay } from '../format.js'
+import { decodeChangeLabel, toCommandLabel } from '../../../../base/change-labels.ts'
+import { formatBytes, formatSeconds } from '../../../../base/quantity.ts'
+import type { MovesResponse } from '../../../../client/change-schemas.ts'
+import { cancelDraft } from '../changes/draft.ts'
+import { ChangeButton } from '../changes/operate.tsx'
+import { getAgentTime } from '../live/api.ts'
+import { AgentMessage } from '../message.tsx'
+import { formatTimeOfDay } from '../format.ts'
 
 type Move = MovesResponse['moves'][number]
 

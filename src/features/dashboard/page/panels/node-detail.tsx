@@ -2,10 +2,10 @@
  * The details of one node: its outages and their causes, whether it is safe to stop, and the
  * evidence in order.
  */
-import { findOutages, findUpSince, type OutagePeriod } from './outages.js'
-import type { EvidenceEntry } from '../../../../client/response-schemas.js'
-import { describeSuspicion, formatPhi } from '../../../../cli/layout/phi.js'
-import { formatElapsed, formatMillis } from '../../../../cli/layout/time.js'
+import { findOutages, findUpSince, type OutagePeriod } from './outages.ts'
+import type { EvidenceEntry } from '../../../../client/response-schemas.ts'
+import { describeSuspicion, formatPhi } from '../../../../cli/layout/phi.ts'
+import { formatElapsed, formatMillis } from '../../../../cli/layout/time.ts'
 import {
   decommissionDraft,
   forgetDraft,
@@ -13,13 +13,13 @@ import {
   replaceDraft,
   stopDraft,
   type ChangeDraft,
-} from '../changes/draft.js'
-import { ChangeButton } from '../changes/operate.js'
-import { isForgetSuggested } from '../changes/steps.js'
-import { formatStepTexts, StepList } from '../step-list.js'
-import { getRequestRate, type ViewNode, type DashboardView } from '../live/view.js'
-import { useApi } from '../live/use-api.js'
-import { describeBuild, formatOptionalBytes, formatTimeOfDay } from '../format.js'
+} from '../changes/draft.ts'
+import { ChangeButton } from '../changes/operate.tsx'
+import { isForgetSuggested } from '../changes/steps.ts'
+import { formatStepTexts, StepList } from '../step-list.tsx'
+import { getRequestRate, type ViewNode, type DashboardView } from '../live/view.ts'
+import { useApi } from '../live/use-api.ts'
+import { describeBuild, formatOptionalBytes, formatTimeOfDay } from '../format.ts'
 
 interface NodeDetailProps {
   readonly node: ViewNode

@@ -7,23 +7,23 @@ import {
   formatOwnershipNote,
   getRatioToFairShare,
   getShownShare,
-} from '../../../../cli/layout/ownership.js'
-import { formatPhi } from '../../../../cli/layout/phi.js'
-import { elideSharedAffixes } from '../../../../cli/layout/short-names.js'
-import { formatMillis } from '../../../../cli/layout/time.js'
-import { describeBuild, formatCoarseDuration, formatOptionalBytes, formatShare } from '../format.js'
+} from '../../../../cli/layout/ownership.ts'
+import { formatPhi } from '../../../../cli/layout/phi.ts'
+import { elideSharedAffixes } from '../../../../cli/layout/short-names.ts'
+import { formatMillis } from '../../../../cli/layout/time.ts'
+import { describeBuild, formatCoarseDuration, formatOptionalBytes, formatShare } from '../format.ts'
 import {
   STARTUP_MS,
   getRequestRate,
   storesData,
   type ViewNode,
   type DashboardView,
-} from '../live/view.js'
-import { groupByRack, type Rack } from '../ring/node-layout.js'
-import { NodeDetail } from './node-detail.js'
-import { ShareBar, ShareBarLegend } from './share-bar.js'
-import { Table, type TableColumn } from '../table.js'
-import { getReplicaLiveness, isStoreDown } from '../../../../base/store-status.js'
+} from '../live/view.ts'
+import { groupByRack, type Rack } from '../ring/node-layout.ts'
+import { NodeDetail } from './node-detail.tsx'
+import { ShareBar, ShareBarLegend } from './share-bar.tsx'
+import { Table, type TableColumn } from '../table.tsx'
+import { getReplicaLiveness, isStoreDown } from '../../../../base/store-status.ts'
 
 interface NodesPanelProps {
   readonly view: DashboardView

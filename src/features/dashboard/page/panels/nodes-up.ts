@@ -1,7 +1,7 @@
 /** The figure "Nodes up". */
-import { getReplicaLiveness } from '../../../../base/store-status.js'
-import type { NodeResponse } from '../../../../client/response-schemas.js'
-import { countNodes } from '../../../../base/node-counts.js'
+import { getReplicaLiveness } from '../../../../base/store-status.ts'
+import type { NodeResponse } from '../../../../client/response-schemas.ts'
+import { countNodes } from '../../../../base/node-counts.ts'
 
 /** Counts the nodes whose agent and store are up, among those that have not left. */
 export function countNodesUp(nodes: readonly NodeResponse[]): { up: number; of: number } {

@@ -1,10 +1,10 @@
 /** What the nodes owned before and after a change, as bars on one scale. */
-import { elideSharedAffixes } from '../../../../cli/layout/short-names.js'
-import type { ChangeSteps } from '../../../common/cli/change-steps.js'
-import { formatShare } from '../format.js'
-import { Table } from '../table.js'
-import { selectChangedOwners } from './changed-owners.js'
-import { ShareBar, ShareBarLegend } from './share-bar.js'
+import { elideSharedAffixes } from '../../../../cli/layout/short-names.ts'
+import type { ChangeSteps } from '../../../common/cli/change-steps.ts'
+import { formatShare } from '../format.ts'
+import { Table } from '../table.tsx'
+import { selectChangedOwners } from './changed-owners.ts'
+import { ShareBar, ShareBarLegend } from './share-bar.tsx'
 
 export function OwnershipChangePanel({ change }: { readonly change: ChangeSteps | undefined }) {
   const { before, result } = change ?? {}

@@ -2,12 +2,12 @@
  * The page header: the cluster, the agent whose view is shown, and links to the other agents'
  * dashboards.
  */
-import { compareNatural } from '../../../../base/natural-order.js'
-import { getAgentTime, hasToken, setToken } from '../live/api.js'
-import type { LiveState } from '../live/live.js'
-import { getDashboardUrl } from '../live/dashboard-url.js'
-import type { DashboardView } from '../live/view.js'
-import { formatTimeOfDay } from '../format.js'
+import { compareNatural } from '../../../../base/natural-order.ts'
+import { getAgentTime, hasToken, setToken } from '../live/api.ts'
+import type { LiveState } from '../live/live.ts'
+import { getDashboardUrl } from '../live/dashboard-url.ts'
+import type { DashboardView } from '../live/view.ts'
+import { formatTimeOfDay } from '../format.ts'
 
 interface PageHeaderProps {
   readonly liveState: LiveState

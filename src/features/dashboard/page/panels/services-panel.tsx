@@ -1,7 +1,7 @@
 /** The service instances, unhealthy ones first. Hidden if there are none. */
-import { compareNatural } from '../../../../base/natural-order.js'
-import { useApi } from '../live/use-api.js'
-import { Table } from '../table.js'
+import { compareNatural } from '../../../../base/natural-order.ts'
+import { useApi } from '../live/use-api.ts'
+import { Table } from '../table.tsx'
 
 const MAX_INSTANCES_SHOWN = 20
 const STATE_CLASSES = { up: '', starting: 'soft', draining: 'soft', failing: 'warn', down: 'warn' }

@@ -1,10 +1,10 @@
 /** The cluster-wide settings. They are fetched only while the panel is open. */
 import { useState } from 'preact/hooks'
-import { configureDraft, upgradeDraft } from '../changes/draft.js'
-import { ChangeButton } from '../changes/operate.js'
-import { useApi } from '../live/use-api.js'
-import { AgentMessage } from '../message.js'
-import { Table } from '../table.js'
+import { configureDraft, upgradeDraft } from '../changes/draft.ts'
+import { ChangeButton } from '../changes/operate.tsx'
+import { useApi } from '../live/use-api.ts'
+import { AgentMessage } from '../message.tsx'
+import { Table } from '../table.tsx'
 
 /** @param epoch the ring epoch; settings change only with a new epoch */
 export function SettingsPanel({ epoch }: { readonly epoch: number | null }) {

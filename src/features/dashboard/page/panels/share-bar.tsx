@@ -2,7 +2,7 @@
  * A node's ownership as a bar against its fair share. What exceeds the fair share is coloured, and
  * what is missing is hollow, so an even ring has bars that all end at the line.
  */
-import { formatShare } from '../format.js'
+import { formatShare } from '../format.ts'
 
 interface ShareBarProps {
   readonly share: number

@@ -1,7 +1,7 @@
 /** The sign-in form, shown while the agent requires a valid API token. */
 import { useState } from 'preact/hooks'
-import type { ClientError } from '../../../../client/client-error.js'
-import { hasToken, setToken } from '../live/api.js'
+import type { ClientError } from '../../../../client/client-error.ts'
+import { hasToken, setToken } from '../live/api.ts'
 
 interface SignInProps {
   readonly error: ClientError

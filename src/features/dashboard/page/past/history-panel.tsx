@@ -3,11 +3,11 @@
  * slider selects an earlier time, which the ring panel then shows.
  */
 import { useState } from 'preact/hooks'
-import { compareNatural } from '../../../../base/natural-order.js'
-import type { ViewNode } from '../live/view.js'
-import { formatTimeOfDay } from '../format.js'
-import { isUnavailable, findUnavailableIntervals, type HistoryEntry } from './history.js'
-import { SPANS, computeTicks, createTimeline, type Timeline } from './timeline.js'
+import { compareNatural } from '../../../../base/natural-order.ts'
+import type { ViewNode } from '../live/view.ts'
+import { formatTimeOfDay } from '../format.ts'
+import { isUnavailable, findUnavailableIntervals, type HistoryEntry } from './history.ts'
+import { SPANS, computeTicks, createTimeline, type Timeline } from './timeline.ts'
 
 interface HistoryPanelProps {
   readonly entries: readonly HistoryEntry[]

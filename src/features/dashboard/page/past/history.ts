@@ -1,9 +1,9 @@
 /**
  * Turns an agent's events into a history: what happened, and the liveness of each node afterwards.
  */
-import { describeEvent, describeEventDetails } from '../../../../cli/layout/event-phrases.js'
-import type { DisplayEvent } from '../../../../cli/layout/event-text.js'
-import type { DrawnNode } from '../ring/node-layout.js'
+import { describeEvent, describeEventDetails } from '../../../../cli/layout/event-phrases.ts'
+import type { DisplayEvent } from '../../../../cli/layout/event-text.ts'
+import type { DrawnNode } from '../ring/node-layout.ts'
 
 /**
  * A node's liveness as the agent saw it: `gone` after it left or was removed, `unknown` before the

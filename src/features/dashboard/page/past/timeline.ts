@@ -1,6 +1,6 @@
 /** The scale of the event timeline: its time span, the position of a time on it, and its ticks. */
-import { formatClockTime, formatDateTime } from '../../../../cli/layout/time.js'
-import type { HistoryEntry } from './history.js'
+import { formatClockTime, formatDateTime } from '../../../../cli/layout/time.ts'
+import type { HistoryEntry } from './history.ts'
 
 const SECOND = 1000
 const MINUTE = 60 * SECOND

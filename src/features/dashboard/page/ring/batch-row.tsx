@@ -1,9 +1,9 @@
 /** The value of a row whose key cannot be part of a URL path, so that only a batch can read it. */
-import { formatReplicaValue } from '../../../common/cli/replicas-layout.js'
+import { formatReplicaValue } from '../../../common/cli/replicas-layout.ts'
 import * as v from 'valibot'
-import { useRole } from '../changes/operate.js'
-import type { RowRef } from '../changes/row-drafts.js'
-import { useApi } from '../live/use-api.js'
+import { useRole } from '../changes/operate.tsx'
+import type { RowRef } from '../changes/row-drafts.ts'
+import { useApi } from '../live/use-api.ts'
 
 const Row = v.object({ value: v.nullable(v.string()), stamp: v.nullable(v.string()) })
 

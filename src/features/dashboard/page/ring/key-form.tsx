@@ -1,13 +1,13 @@
 /** A form that looks up the replicas of a key and shows each replica's version of the row. */
 import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { EndpointsResponse } from '../../../../client/response-schemas.js'
-import { formatRequestError } from '../live/api.js'
-import { useApi } from '../live/use-api.js'
-import { AgentMessage } from '../message.js'
-import { BatchRow, needsBatch } from './batch-row.js'
-import { RowVersions } from './row-versions.js'
-import { getReplicaLiveness } from '../../../../base/store-status.js'
+import type { EndpointsResponse } from '../../../../client/response-schemas.ts'
+import { formatRequestError } from '../live/api.ts'
+import { useApi } from '../live/use-api.ts'
+import { AgentMessage } from '../message.tsx'
+import { BatchRow, needsBatch } from './batch-row.tsx'
+import { RowVersions } from './row-versions.tsx'
+import { getReplicaLiveness } from '../../../../base/store-status.ts'
 
 interface KeyFormProps {
   readonly keyspaces: readonly string[]

@@ -3,7 +3,7 @@
  * or a dot if there are too many for labels.
  */
 import { useMemo } from 'preact/hooks'
-import { createArcPath, createSectorPath, pointAt, toPolar } from './circle.js'
+import { createArcPath, createSectorPath, pointAt, toPolar } from './circle.ts'
 import {
   groupByRack,
   LABEL_HEIGHT_PX,
@@ -12,10 +12,10 @@ import {
   type DrawnNode,
   type DiagramPoint,
   type PlacedNode,
-} from './node-layout.js'
-import { getDrawnState, type NodeStyle } from './node-styles.js'
-import type { RingArc } from '../../../../cli/layout/range-arcs.js'
-import { CHAR_WIDTH_PX, TRACK_PX } from './range-band.js'
+} from './node-layout.ts'
+import { getDrawnState, type NodeStyle } from './node-styles.ts'
+import type { RingArc } from '../../../../cli/layout/range-arcs.ts'
+import { CHAR_WIDTH_PX, TRACK_PX } from './range-band.tsx'
 
 /** A range, and the position in it of a key or of the pointer. */
 type MarkedRange = RingArc & { readonly turn: number }

@@ -2,9 +2,9 @@
  * Places the nodes on a circle inside the ring, grouped by datacenter and rack with gaps between
  * the groups, and places their labels so that none overlap.
  */
-import { compareNatural } from '../../../../base/natural-order.js'
-import type { NodeResponse } from '../../../../client/response-schemas.js'
-import { pointAt } from './circle.js'
+import { compareNatural } from '../../../../base/natural-order.ts'
+import type { NodeResponse } from '../../../../client/response-schemas.ts'
+import { pointAt } from './circle.ts'
 
 /** A node in the diagram, in its current or a past state. */
 export type DrawnNode = Pick<

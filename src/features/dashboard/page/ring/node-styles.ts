@@ -2,10 +2,10 @@
  * How a node is recognized in the ring diagram: by a short name, and by one of the colours that the
  * stylesheet defines as `colour-0` and so on.
  */
-import { getReplicaLiveness } from '../../../../base/store-status.js'
-import type { NodeColours } from '../../../../cli/layout/node-colours.js'
-import type { DrawnNode } from './node-layout.js'
-import { abbreviateNames } from '../../../../cli/layout/short-names.js'
+import { getReplicaLiveness } from '../../../../base/store-status.ts'
+import type { NodeColours } from '../../../../cli/layout/node-colours.ts'
+import type { DrawnNode } from './node-layout.ts'
+import { abbreviateNames } from '../../../../cli/layout/short-names.ts'
 
 export interface NodeStyle {
   /** The abbreviated name. */

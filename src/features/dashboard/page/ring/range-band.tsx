@@ -3,14 +3,14 @@
  * its name. A track outside the band marks ranges that lack replicas, and a track inside it marks
  * those that are moving.
  */
-import { createArcPath, createSectorPath, pointAt } from './circle.js'
-import type { NodeStyle } from './node-styles.js'
+import { createArcPath, createSectorPath, pointAt } from './circle.ts'
+import type { NodeStyle } from './node-styles.ts'
 import {
   mergeAdjacentArcs,
   type Arc,
   type MovingArc,
   type RingArc,
-} from '../../../../cli/layout/range-arcs.js'
+} from '../../../../cli/layout/range-arcs.ts'
 
 interface RangeBandProps {
   readonly arcs: readonly RingArc[]

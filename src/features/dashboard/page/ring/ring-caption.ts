@@ -1,10 +1,10 @@
 /** Says in words what the ring diagram shows. */
-import { formatCount } from '../../../../base/quantity.js'
-import { formatNameList } from '../../../../cli/layout/names.js'
-import type { RangesResponse } from '../../../../client/response-schemas.js'
-import { formatShare } from '../format.js'
-import type { DrawnNode } from './node-layout.js'
-import type { MovingArc, RingArc } from '../../../../cli/layout/range-arcs.js'
+import { formatCount } from '../../../../base/quantity.ts'
+import { formatNameList } from '../../../../cli/layout/names.ts'
+import type { RangesResponse } from '../../../../client/response-schemas.ts'
+import { formatShare } from '../format.ts'
+import type { DrawnNode } from './node-layout.ts'
+import type { MovingArc, RingArc } from '../../../../cli/layout/range-arcs.ts'
 
 interface RingContents {
   readonly ranges: RangesResponse

@@ -3,9 +3,9 @@
  * picture's CSS classes, so the two match.
  */
 import type { ComponentChildren } from 'preact'
-import type { DrawnNode } from './node-layout.js'
-import { getDrawnState } from './node-styles.js'
-import type { RingArc } from '../../../../cli/layout/range-arcs.js'
+import type { DrawnNode } from './node-layout.ts'
+import { getDrawnState } from './node-styles.ts'
+import type { RingArc } from '../../../../cli/layout/range-arcs.ts'
 
 interface RingLegendProps {
   readonly nodes: readonly DrawnNode[]

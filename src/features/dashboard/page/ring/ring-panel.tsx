@@ -2,26 +2,26 @@
  * The ring diagram for a keyspace, with its caption and legend, and a key lookup form.
  */
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
-import type { EndpointsResponse } from '../../../../client/response-schemas.js'
-import { createKeyspaceDraft, rebalanceDraft } from '../changes/draft.js'
-import { ChangeButton } from '../changes/operate.js'
-import type { DashboardView } from '../live/view.js'
-import { formatRequestError } from '../live/api.js'
-import { useApi } from '../live/use-api.js'
-import { shouldShowKeyspaces } from '../panels/keyspaces-panel.js'
-import { getNodesAt, type HistoryEntry } from '../past/history.js'
-import { formatTimeOfDay } from '../format.js'
-import { KeyForm } from './key-form.js'
-import { assignColours, type NodeColours } from '../../../../cli/layout/node-colours.js'
-import { formatRingCaption } from './ring-caption.js'
-import { RingLegend } from './ring-legend.js'
-import { RingPicture } from './ring-picture.js'
+import type { EndpointsResponse } from '../../../../client/response-schemas.ts'
+import { createKeyspaceDraft, rebalanceDraft } from '../changes/draft.ts'
+import { ChangeButton } from '../changes/operate.tsx'
+import type { DashboardView } from '../live/view.ts'
+import { formatRequestError } from '../live/api.ts'
+import { useApi } from '../live/use-api.ts'
+import { shouldShowKeyspaces } from '../panels/keyspaces-panel.tsx'
+import { getNodesAt, type HistoryEntry } from '../past/history.ts'
+import { formatTimeOfDay } from '../format.ts'
+import { KeyForm } from './key-form.tsx'
+import { assignColours, type NodeColours } from '../../../../cli/layout/node-colours.ts'
+import { formatRingCaption } from './ring-caption.ts'
+import { RingLegend } from './ring-legend.tsx'
+import { RingPicture } from './ring-picture.tsx'
 import {
   findArcAt,
   computeMovingArcs,
   computeRangeArcs,
   tokenToTurn,
-} from '../../../../cli/layout/range-arcs.js'
+} from '../../../../cli/layout/range-arcs.ts'
 
 interface RingPanelProps {
   readonly view: DashboardView

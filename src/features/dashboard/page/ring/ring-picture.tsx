@@ -4,14 +4,14 @@
  */
 import type { TargetedPointerEvent } from 'preact'
 import { useMemo } from 'preact/hooks'
-import { getReplicaLiveness } from '../../../../base/store-status.js'
-import { toPolar } from './circle.js'
-import { NodeCircle } from './node-circle.js'
-import type { NodeColours } from '../../../../cli/layout/node-colours.js'
-import { createNodeStyles } from './node-styles.js'
-import type { DrawnNode } from './node-layout.js'
-import type { MovingArc, RingArc } from '../../../../cli/layout/range-arcs.js'
-import { CHAR_WIDTH_PX, MIN_LABELLED_ARC_PX, RangeBand, TRACK_PX } from './range-band.js'
+import { getReplicaLiveness } from '../../../../base/store-status.ts'
+import { toPolar } from './circle.ts'
+import { NodeCircle } from './node-circle.tsx'
+import type { NodeColours } from '../../../../cli/layout/node-colours.ts'
+import { createNodeStyles } from './node-styles.ts'
+import type { DrawnNode } from './node-layout.ts'
+import type { MovingArc, RingArc } from '../../../../cli/layout/range-arcs.ts'
+import { CHAR_WIDTH_PX, MIN_LABELLED_ARC_PX, RangeBand, TRACK_PX } from './range-band.tsx'
 
 interface RingProps {
   /** In pixels; the picture is as high as it is wide. */

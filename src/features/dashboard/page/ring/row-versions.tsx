@@ -1,15 +1,15 @@
 /** Each replica's version of a row, with buttons to write and delete the row. */
-import type { ReplicasResponse } from '../../../../client/row-schemas.js'
+import type { ReplicasResponse } from '../../../../client/row-schemas.ts'
 import {
   describeReplicaVersion,
   formatReplicaValue,
   getWriteTime,
-} from '../../../common/cli/replicas-layout.js'
-import { ChangeButton, useRole } from '../changes/operate.js'
-import { deleteRowDraft, writeRowDraft, type RowRef } from '../changes/row-drafts.js'
-import { useApi } from '../live/use-api.js'
-import { Table } from '../table.js'
-import { formatTimeOfDay } from '../format.js'
+} from '../../../common/cli/replicas-layout.ts'
+import { ChangeButton, useRole } from '../changes/operate.tsx'
+import { deleteRowDraft, writeRowDraft, type RowRef } from '../changes/row-drafts.ts'
+import { useApi } from '../live/use-api.ts'
+import { Table } from '../table.tsx'
+import { formatTimeOfDay } from '../format.ts'
 
 interface RowVersionsProps {
   readonly row: RowRef

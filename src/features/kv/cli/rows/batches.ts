@@ -1,5 +1,5 @@
 /** Groups the rows of a file into batches that each fit in one request. */
-import type { FileRow, RowsFile } from './rows-file.js'
+import type { FileRow, RowsFile } from './rows-file.ts'
 
 /**
  * Small enough for a batch to complete well within `BATCH_TIMEOUT_MS`. If an agent has to write the

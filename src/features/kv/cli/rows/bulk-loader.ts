@@ -10,18 +10,18 @@
  * share a key with it.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { RouteInput } from '../../../../client/route-types.js'
-import { callAgent, type ValidatedResponse } from '../../../../cli/client/api.js'
-import { resolveTargetUrl } from '../../../../cli/client/target.js'
-import type { CommandContext } from '../../../../cli/command-context.js'
-import { CommandFailure, usageError } from '../../../../cli/failure.js'
-import { createProgress } from '../../../../cli/terminal/progress.js'
-import { MAX_BATCH_ROWS, batchRows, encodeForBatch, fitsInBatch } from './batches.js'
-import { DistinctKeyCounter } from './distinct-keys.js'
-import { isTransientError, type FailedRow } from './failed-rows.js'
-import type { KvOptions } from './options.js'
-import type { FileRow, RowsFile } from './rows-file.js'
-import { SendWindow } from './send-window.js'
+import type { RouteInput } from '../../../../client/route-types.ts'
+import { callAgent, type ValidatedResponse } from '../../../../cli/client/api.ts'
+import { resolveTargetUrl } from '../../../../cli/client/target.ts'
+import type { CommandContext } from '../../../../cli/command-context.ts'
+import { CommandFailure, usageError } from '../../../../cli/failure.ts'
+import { createProgress } from '../../../../cli/terminal/progress.ts'
+import { MAX_BATCH_ROWS, batchRows, encodeForBatch, fitsInBatch } from './batches.ts'
+import { DistinctKeyCounter } from './distinct-keys.ts'
+import { isTransientError, type FailedRow } from './failed-rows.ts'
+import type { KvOptions } from './options.ts'
+import type { FileRow, RowsFile } from './rows-file.ts'
+import { SendWindow } from './send-window.ts'
 
 /** Keeps memory use within 4 MiB and leaves the cluster capacity for other clients. */
 const MAX_BATCHES_IN_FLIGHT = 4

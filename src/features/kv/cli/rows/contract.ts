@@ -7,28 +7,28 @@ import { once } from 'node:events'
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { loadEngine } from '../../agent/load-engine.js'
-import { openValidatedEngine, type NamedEngine } from '../../agent/open-storage.js'
-import { SupervisedEngine } from '../../agent/supervised-engine.js'
-import { DiskReserve } from '../../../../agent/disk/free-space.js'
-import { msg } from '../../../../base/message.js'
-import { errorMessage } from '../../../../base/error-details.js'
-import { OperatorError } from '../../../../agent/failure.js'
+import { loadEngine } from '../../agent/load-engine.ts'
+import { openValidatedEngine, type NamedEngine } from '../../agent/open-storage.ts'
+import { SupervisedEngine } from '../../agent/supervised-engine.ts'
+import { DiskReserve } from '../../../../agent/disk/free-space.ts'
+import { msg } from '../../../../base/message.ts'
+import { errorMessage } from '../../../../base/error-details.ts'
+import { OperatorError } from '../../../../agent/failure.ts'
 import {
   expectThat,
   type ContractCase,
   type ContractFixtureFactory,
-} from '../../core/contract/case.js'
+} from '../../core/contract/case.ts'
 import {
   batchesForever,
   checkBatches,
   engineContract,
-} from '../../core/contract/engine-contract.js'
-import { StorageError, ALL_KEYS, type Engine } from '../../../../base/storage.js'
-import type { CommandContext } from '../../../../cli/command-context.js'
-import { CommandFailure, EXIT_FAILURE, usageError } from '../../../../cli/failure.js'
-import { getSelfInvocation } from '../../../common/cli/self-invocation.js'
-import { createContractDirectory, formatRuleResult, type RuleResult } from '../contract-run.js'
+} from '../../core/contract/engine-contract.ts'
+import { StorageError, ALL_KEYS, type Engine } from '../../../../base/storage.ts'
+import type { CommandContext } from '../../../../cli/command-context.ts'
+import { CommandFailure, EXIT_FAILURE, usageError } from '../../../../cli/failure.ts'
+import { getSelfInvocation } from '../../../common/cli/self-invocation.ts'
+import { createContractDirectory, formatRuleResult, type RuleResult } from '../contract-run.ts'
 
 export interface ContractOptions {
   readonly keyBytes: number

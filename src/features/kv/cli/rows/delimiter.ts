@@ -1,9 +1,9 @@
 /** Chooses the delimiter of an import file from the flags, its extension and its head. */
 import { extname } from 'node:path'
-import { usageError } from '../../../../cli/failure.js'
-import type { FileOptions } from './options.js'
-import { InputRefusal } from './refusal.js'
-import type { ByteSource } from './source.js'
+import { usageError } from '../../../../cli/failure.ts'
+import type { FileOptions } from './options.ts'
+import { InputRefusal } from './refusal.ts'
+import type { ByteSource } from './source.ts'
 
 const DELIMITERS = [',', ';', '\t']
 const DELIMITER_NAMES: ReadonlyMap<string, string> = new Map([

@@ -1,5 +1,5 @@
 /** Counts the distinct keys of a file in little memory. */
-import { tokenOf } from '../../../../ring/token.js'
+import { tokenOf } from '../../../../ring/token.ts'
 
 const utf8 = new TextEncoder()
 

@@ -1,5 +1,5 @@
 /** The backslash escapes of PostgreSQL (COPY), MySQL (INTO OUTFILE, --batch) and Cassandra (COPY). */
-import { isStrictCsv } from './csv.js'
+import { isStrictCsv } from './csv.ts'
 
 /** Any other escaped character stands for itself. */
 const ESCAPES: Readonly<Record<string, string>> = {

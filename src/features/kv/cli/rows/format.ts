@@ -1,14 +1,14 @@
 /** Determines the format of an import file from the flags, its name and its head. */
-import { findClosestName } from '../../../../base/closest-name.js'
-import { escapeText } from '../../../../base/escape-text.js'
-import { usageError } from '../../../../cli/failure.js'
-import { chooseDelimiter, formatFlag, parseDelimiterFlag } from './delimiter.js'
-import { countEscapings, NULL_CELL } from './escapes.js'
-import { findHeader } from './header.js'
-import type { FileOptions } from './options.js'
-import { isBlank, splitRecords, type Dialect, type FileRecord } from './records.js'
-import { InputRefusal } from './refusal.js'
-import type { ByteSource } from './source.js'
+import { findClosestName } from '../../../../base/closest-name.ts'
+import { escapeText } from '../../../../base/escape-text.ts'
+import { usageError } from '../../../../cli/failure.ts'
+import { chooseDelimiter, formatFlag, parseDelimiterFlag } from './delimiter.ts'
+import { countEscapings, NULL_CELL } from './escapes.ts'
+import { findHeader } from './header.ts'
+import type { FileOptions } from './options.ts'
+import { isBlank, splitRecords, type Dialect, type FileRecord } from './records.ts'
+import { InputRefusal } from './refusal.ts'
+import type { ByteSource } from './source.ts'
 
 export interface FileFormat extends Dialect {
   /** The number of leading lines to skip: the header and anything above it. */

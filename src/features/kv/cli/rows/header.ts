@@ -1,7 +1,7 @@
 /** Finds the header of a table whose columns the flags do not name. */
-import { escapeText, truncateText } from '../../../../base/escape-text.js'
-import { isFilled, type FileRecord } from './records.js'
-import { InputRefusal } from './refusal.js'
+import { escapeText, truncateText } from '../../../../base/escape-text.ts'
+import { isFilled, type FileRecord } from './records.ts'
+import { InputRefusal } from './refusal.ts'
 
 /** How many records at the top of a file are searched for a header. */
 const MAX_LEADING_RECORDS = 20

@@ -1,5 +1,5 @@
 /** The options of `murmur kv`. */
-import type { QueryOptions } from '../../../../cli/query-options.js'
+import type { QueryOptions } from '../../../../cli/query-options.ts'
 
 export interface KvOptions extends QueryOptions {
   readonly consistency: string

@@ -1,8 +1,8 @@
 /** Splits the text of an import file into records, each with its line number and its source text. */
-import { maskInnerQuotes, parseCsv, quoteCell, restoreQuotes, splitLines } from './csv.js'
-import { EMPTY_MASK, maskEscapes, unmaskEscapes } from './escapes.js'
-import { InputRefusal } from './refusal.js'
-import { MAX_LINE_LENGTH } from './source.js'
+import { maskInnerQuotes, parseCsv, quoteCell, restoreQuotes, splitLines } from './csv.ts'
+import { EMPTY_MASK, maskEscapes, unmaskEscapes } from './escapes.ts'
+import { InputRefusal } from './refusal.ts'
+import { MAX_LINE_LENGTH } from './source.ts'
 
 export interface Dialect {
   /** Undefined for a list, in which each line is a key. */

@@ -1,5 +1,5 @@
 /** The refusal of an import file that is no text, or that can be read in more than one way. */
-import { CommandFailure, EXIT_USAGE } from '../../../../cli/failure.js'
+import { CommandFailure, EXIT_USAGE } from '../../../../cli/failure.ts'
 
 export type RefusalReason =
   | 'encoding'

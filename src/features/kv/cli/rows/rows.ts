@@ -1,11 +1,11 @@
 /** Implements the single-row commands `murmur kv put`, `get`, `delete` and `replicas`. */
-import { escapeText } from '../../../../base/escape-text.js'
-import type { CommandContext } from '../../../../cli/command-context.js'
-import { callAgent, type AgentCallOptions } from '../../../../cli/client/api.js'
-import { CommandFailure } from '../../../../cli/failure.js'
-import { formatReplicas } from '../../../common/cli/replicas-layout.js'
-import { resolveTargetUrl } from '../../../../cli/client/target.js'
-import type { KvOptions } from './options.js'
+import { escapeText } from '../../../../base/escape-text.ts'
+import type { CommandContext } from '../../../../cli/command-context.ts'
+import { callAgent, type AgentCallOptions } from '../../../../cli/client/api.ts'
+import { CommandFailure } from '../../../../cli/failure.ts'
+import { formatReplicas } from '../../../common/cli/replicas-layout.ts'
+import { resolveTargetUrl } from '../../../../cli/client/target.ts'
+import type { KvOptions } from './options.ts'
 
 /**
  * The timeout exceeds the agent's own timeout for replicas, whose error is more informative than a

@@ -3,7 +3,7 @@
  * more rows than it can finish in time answers no probes meanwhile, and each row that times out then
  * needs a request of its own.
  */
-import type { Millis } from '../../../../base/machine.js'
+import type { Millis } from '../../../../base/machine.ts'
 
 export interface SendWindowLimits {
   /** The initial size, to which a late response resets the window. */

@@ -3,9 +3,9 @@ import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { Readable } from 'node:stream'
-import { errorCodes } from '../../../../base/error-details.js'
-import type { CommandContext } from '../../../../cli/command-context.js'
-import { CommandFailure, usageError } from '../../../../cli/failure.js'
+import { errorCodes } from '../../../../base/error-details.ts'
+import type { CommandContext } from '../../../../cli/command-context.ts'
+import { CommandFailure, usageError } from '../../../../cli/failure.ts'
 
 /** The size of the prefix that decides the format. It holds hundreds of typical rows. */
 const HEAD_BYTES = 64 * 1024

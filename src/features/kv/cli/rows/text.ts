@@ -1,9 +1,9 @@
 /** Decodes an import file in chunks. */
 import { TextDecoder } from 'node:util'
-import { usageError } from '../../../../cli/failure.js'
-import { readByteOrderMark } from '../../../../client/text-encoding.js'
-import { InputRefusal } from './refusal.js'
-import type { ByteSource } from './source.js'
+import { usageError } from '../../../../cli/failure.ts'
+import { readByteOrderMark } from '../../../../client/text-encoding.ts'
+import { InputRefusal } from './refusal.ts'
+import type { ByteSource } from './source.ts'
 
 /** Returns the text of a source's head, which may end within a line. */
 export async function decodeHead(source: ByteSource, flag: string | undefined): Promise<string> {

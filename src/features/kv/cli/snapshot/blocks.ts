@@ -7,7 +7,7 @@
  */
 import { promisify } from 'node:util'
 import { crc32, gunzip, gzip } from 'node:zlib'
-import { chooseCompression } from './compression.js'
+import { chooseCompression } from './compression.ts'
 
 /** The gzip magic, deflate, the flags FHCRC and FEXTRA, no time, and the extra field `Mu`. */
 const BLOCK_MAGIC = Buffer.from('1f8b0806' + '00000000' + '00ff' + '0900' + '4d750500', 'hex')

@@ -4,11 +4,11 @@
  * if the stream was complete, so the output of a failed save never passes for a snapshot.
  */
 import * as v from 'valibot'
-import { escapeText } from '../../../../base/escape-text.js'
-import { tryParseJson } from '../../../../base/json.js'
-import { CommandFailure } from '../../../../cli/failure.js'
-import { snapshotLines } from '../../../../client/snapshot-lines.js'
-import { encodeBlock } from './blocks.js'
+import { escapeText } from '../../../../base/escape-text.ts'
+import { tryParseJson } from '../../../../base/json.ts'
+import { CommandFailure } from '../../../../cli/failure.ts'
+import { snapshotLines } from '../../../../client/snapshot-lines.ts'
+import { encodeBlock } from './blocks.ts'
 
 /**
  * A corrupt block loses all its rows, but large blocks compress better. So a block holds a share of

@@ -1,14 +1,14 @@
 /** The step of a restore that keeps new fencing tokens above those of the cluster that was saved. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { escapeText } from '../../../../base/escape-text.js'
-import { msg, type MessageText } from '../../../../base/message.js'
-import { callAgent } from '../../../../cli/client/api.js'
-import { printLine, type CommandContext } from '../../../../cli/command-context.js'
-import { codedFailure, CommandFailure } from '../../../../cli/failure.js'
-import type { ClusterResponse } from '../../../../client/change-schemas.js'
-import type { LockPage } from '../../../../client/lock-schemas.js'
-import { toBallotTime, toClockBallot } from '../../../../locks/clock-ballot.js'
-import type { SnapshotHeader } from './file.js'
+import { escapeText } from '../../../../base/escape-text.ts'
+import { msg, type MessageText } from '../../../../base/message.ts'
+import { callAgent } from '../../../../cli/client/api.ts'
+import { printLine, type CommandContext } from '../../../../cli/command-context.ts'
+import { codedFailure, CommandFailure } from '../../../../cli/failure.ts'
+import type { ClusterResponse } from '../../../../client/change-schemas.ts'
+import type { LockPage } from '../../../../client/lock-schemas.ts'
+import { toBallotTime, toClockBallot } from '../../../../locks/clock-ballot.ts'
+import type { SnapshotHeader } from './file.ts'
 
 /** Longer than the agent waits for the lock voters. */
 const FLOOR_TIMEOUT_MS = 55_000

@@ -2,8 +2,8 @@
  * Splits a text stream into lines. Only the current chunk and the unfinished line are held in
  * memory.
  */
-import { CommandFailure } from '../../../../cli/failure.js'
-import { MAX_LINE_LENGTH } from '../rows/source.js'
+import { CommandFailure } from '../../../../cli/failure.ts'
+import { MAX_LINE_LENGTH } from '../rows/source.ts'
 
 interface Line {
   readonly text: string

@@ -2,14 +2,14 @@
  * Implements `murmur snapshot list`. Each snapshot is read to its end, which also detects
  * corruption.
  */
-import { escapeText } from '../../../../base/escape-text.js'
-import type { CommandContext } from '../../../../cli/command-context.js'
-import { joinMessages } from '../../../../base/message.js'
-import { CommandFailure } from '../../../../cli/failure.js'
-import { formatDateTime } from '../../../../cli/layout/time.js'
-import { formatTable } from '../../../../cli/layout/table.js'
-import { closeSource } from '../rows/source.js'
-import { openSnapshot, openSnapshotSource } from './file.js'
+import { escapeText } from '../../../../base/escape-text.ts'
+import type { CommandContext } from '../../../../cli/command-context.ts'
+import { joinMessages } from '../../../../base/message.ts'
+import { CommandFailure } from '../../../../cli/failure.ts'
+import { formatDateTime } from '../../../../cli/layout/time.ts'
+import { formatTable } from '../../../../cli/layout/table.ts'
+import { closeSource } from '../rows/source.ts'
+import { openSnapshot, openSnapshotSource } from './file.ts'
 
 /** A summary of one snapshot. --json prints it, so the field names are frozen. */
 interface ListedSnapshot {

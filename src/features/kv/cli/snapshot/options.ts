@@ -1,5 +1,5 @@
 /** The options of `murmur snapshot`. */
-import type { QueryOptions } from '../../../../cli/query-options.js'
+import type { QueryOptions } from '../../../../cli/query-options.ts'
 
 export interface SaveOptions extends QueryOptions {
   /** Save even if rows may be missing. */

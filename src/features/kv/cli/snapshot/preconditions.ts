@@ -1,12 +1,12 @@
 /** Checks that a cluster can take a whole restore, before the restore changes anything. */
-import { STORE_KIND_METADATA_KEY } from '../../../../base/metadata-keys.js'
-import { escapeText } from '../../../../base/escape-text.js'
-import { command, msg, setting } from '../../../../base/message.js'
-import { toSentence } from '../../../../base/sentence.js'
-import { callAgent } from '../../../../cli/client/api.js'
-import { CommandFailure } from '../../../../cli/failure.js'
-import type { ClusterResponse } from '../../../../client/change-schemas.js'
-import type { ChangeBody } from '../../../../client/request-schemas.js'
+import { STORE_KIND_METADATA_KEY } from '../../../../base/metadata-keys.ts'
+import { escapeText } from '../../../../base/escape-text.ts'
+import { command, msg, setting } from '../../../../base/message.ts'
+import { toSentence } from '../../../../base/sentence.ts'
+import { callAgent } from '../../../../cli/client/api.ts'
+import { CommandFailure } from '../../../../cli/failure.ts'
+import type { ClusterResponse } from '../../../../client/change-schemas.ts'
+import type { ChangeBody } from '../../../../client/request-schemas.ts'
 
 /** The changes that a restore makes to the ring. */
 export type RestoreChange = Extract<ChangeBody, { kind: 'create' | 'alter' | 'configure' }>

@@ -2,14 +2,14 @@
  * The rules that are tested while nodes leave or restart. The first decommission of n5 is cancelled,
  * and the second completes. Then n6 replaces n4.
  */
-import { assertDefined } from '../../../../base/assert.js'
-import { FORBIDDEN_TASK_TIMEOUT_MS, TASK_START_TIMEOUT_MS } from './limits.js'
-import type { StoreRule } from './store-rule.js'
-import type { TestCluster } from './test-cluster.js'
-import { numberKeys } from './test-data.js'
-import type { TestNode } from './test-node.js'
-import { RuleSkipped, RuleViolation } from './violation.js'
-import { runUnderLoad } from './workload.js'
+import { assertDefined } from '../../../../base/assert.ts'
+import { FORBIDDEN_TASK_TIMEOUT_MS, TASK_START_TIMEOUT_MS } from './limits.ts'
+import type { StoreRule } from './store-rule.ts'
+import type { TestCluster } from './test-cluster.ts'
+import { numberKeys } from './test-data.ts'
+import type { TestNode } from './test-node.ts'
+import { RuleSkipped, RuleViolation } from './violation.ts'
+import { runUnderLoad } from './workload.ts'
 
 /** These rows are written while n5 is a full member, so they are only on its ring's replicas. */
 const RECENT_KEYS = numberKeys('recent', 30)

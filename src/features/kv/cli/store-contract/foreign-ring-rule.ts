@@ -1,7 +1,7 @@
 /** The rule for a store whose agent was redeployed, and has bootstrapped a new ring. */
-import { FORBIDDEN_TASK_TIMEOUT_MS, PROGRESS_TIMEOUT_MS } from './limits.js'
-import type { StoreRule } from './store-rule.js'
-import { RuleViolation } from './violation.js'
+import { FORBIDDEN_TASK_TIMEOUT_MS, PROGRESS_TIMEOUT_MS } from './limits.ts'
+import type { StoreRule } from './store-rule.ts'
+import { RuleViolation } from './violation.ts'
 
 export const FOREIGN_RING_RULE: StoreRule = {
   code: 'ring.foreign',

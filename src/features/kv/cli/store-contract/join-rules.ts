@@ -2,16 +2,16 @@
  * The rules that are tested while n5 joins. The proxies withhold all tasks, so the movement stays in
  * its first stage until a rule lets n5 stream. No store drops a range before a rule lets it.
  */
-import { assertDefined } from '../../../../base/assert.js'
-import { FORBIDDEN_RESPONSE_TIMEOUT_MS } from './limits.js'
-import type { StoreRule } from './store-rule.js'
-import { STREAM_RULES } from './stream-rules.js'
-import type { TestCluster } from './test-cluster.js'
-import { numberKeys } from './test-data.js'
-import type { TestNode } from './test-node.js'
-import type { MovingKey } from './test-routes.js'
-import { RuleViolation } from './violation.js'
-import { runUnderLoad } from './workload.js'
+import { assertDefined } from '../../../../base/assert.ts'
+import { FORBIDDEN_RESPONSE_TIMEOUT_MS } from './limits.ts'
+import type { StoreRule } from './store-rule.ts'
+import { STREAM_RULES } from './stream-rules.ts'
+import type { TestCluster } from './test-cluster.ts'
+import { numberKeys } from './test-data.ts'
+import type { TestNode } from './test-node.ts'
+import type { MovingKey } from './test-routes.ts'
+import { RuleViolation } from './violation.ts'
+import { runUnderLoad } from './workload.ts'
 
 /** The node whose store is kept at an old epoch, and later drops its old ranges. */
 const STALE_NODE = 'n3'

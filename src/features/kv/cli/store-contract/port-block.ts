@@ -4,8 +4,8 @@
  */
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
-import { bindSockets } from '../../../../agent/net/sockets.js'
-import { usageError } from '../../../../cli/failure.js'
+import { bindSockets } from '../../../../agent/net/sockets.ts'
+import { usageError } from '../../../../cli/failure.ts'
 
 const FIRST_PORT = 30_100
 const BLOCK_SIZE = 40

@@ -1,11 +1,11 @@
 /** The rules for a ring in which nothing moves. They leave n1 to n4 running. */
 import { existsSync, readFileSync } from 'node:fs'
-import { TRANSPORT_CHECK_SUFFIX } from '../../../../store/builder-checks.js'
-import { PROGRESS_TIMEOUT_MS } from './limits.js'
-import type { StoreRule } from './store-rule.js'
-import type { TestCluster } from './test-cluster.js'
-import { createUnusualValues, numberKeys, SIMILAR_KEYS } from './test-data.js'
-import { formatValue, RuleSkipped, RuleViolation } from './violation.js'
+import { TRANSPORT_CHECK_SUFFIX } from '../../../../store/builder-checks.ts'
+import { PROGRESS_TIMEOUT_MS } from './limits.ts'
+import type { StoreRule } from './store-rule.ts'
+import type { TestCluster } from './test-cluster.ts'
+import { createUnusualValues, numberKeys, SIMILAR_KEYS } from './test-data.ts'
+import { formatValue, RuleSkipped, RuleViolation } from './violation.ts'
 
 /** A store that lacks a route may fail in any way, so a few failures count as "not offered". */
 const OPTIONAL_ROUTE_ATTEMPTS = 3

@@ -1,5 +1,5 @@
 /** The form of a rule that an external store must follow. */
-import type { TestCluster } from './test-cluster.js'
+import type { TestCluster } from './test-cluster.ts'
 
 /** The headings of docs/own-data.md that state the rules. */
 type ManualSection =

@@ -2,15 +2,15 @@
  * The rules for streaming, which n5 follows while it joins. Its proxy holds back its confirmation, so
  * the movement stays in its first stage.
  */
-import { assertDefined } from '../../../../base/assert.js'
-import { TASK_START_TIMEOUT_MS } from './limits.js'
-import type { StoreRule } from './store-rule.js'
-import type { TestCluster } from './test-cluster.js'
-import { createBulkRows, numberKeys } from './test-data.js'
-import type { TestKeyspace } from './test-keyspace.js'
-import type { TestNode } from './test-node.js'
-import { computeToken, type RouteSpan, type TestRoutes } from './test-routes.js'
-import { RuleViolation } from './violation.js'
+import { assertDefined } from '../../../../base/assert.ts'
+import { TASK_START_TIMEOUT_MS } from './limits.ts'
+import type { StoreRule } from './store-rule.ts'
+import type { TestCluster } from './test-cluster.ts'
+import { createBulkRows, numberKeys } from './test-data.ts'
+import type { TestKeyspace } from './test-keyspace.ts'
+import type { TestNode } from './test-node.ts'
+import { computeToken, type RouteSpan, type TestRoutes } from './test-routes.ts'
+import { RuleViolation } from './violation.ts'
 
 /** A stream on loopback takes only a moment, in which the store must be killed. */
 const KILL_POLL_INTERVAL_MS = 5

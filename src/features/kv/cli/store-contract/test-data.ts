@@ -1,7 +1,7 @@
 /** The keys and values that a store is tested with. They come from a fixed seed, so runs are alike. */
-import { Random } from '../../../../base/random.js'
-import { REQUIRED_KEY_BYTES, REQUIRED_VALUE_BYTES } from '../../../../store/size-limits.js'
-import type { RouteSpan, TestRoutes } from './test-routes.js'
+import { Random } from '../../../../base/random.ts'
+import { REQUIRED_KEY_BYTES, REQUIRED_VALUE_BYTES } from '../../../../store/size-limits.ts'
+import type { RouteSpan, TestRoutes } from './test-routes.ts'
 
 const SEED = 1
 /** More than the largest page of the libraries, which start with smaller ones. */

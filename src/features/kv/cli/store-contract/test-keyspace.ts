@@ -3,12 +3,12 @@
  * compare the stores with them. A failed request is repeated, because a store may time out on a busy
  * machine.
  */
-import { assertDefined } from '../../../../base/assert.js'
-import { usageError } from '../../../../cli/failure.js'
-import { FORBIDDEN_RESPONSE_TIMEOUT_MS, PROGRESS_TIMEOUT_MS } from './limits.js'
-import { MAIN_KEYSPACE, type TestNode } from './test-node.js'
-import { TestRoutes, type MovingKey } from './test-routes.js'
-import { formatValue, RuleViolation, type Value } from './violation.js'
+import { assertDefined } from '../../../../base/assert.ts'
+import { usageError } from '../../../../cli/failure.ts'
+import { FORBIDDEN_RESPONSE_TIMEOUT_MS, PROGRESS_TIMEOUT_MS } from './limits.ts'
+import { MAIN_KEYSPACE, type TestNode } from './test-node.ts'
+import { TestRoutes, type MovingKey } from './test-routes.ts'
+import { formatValue, RuleViolation, type Value } from './violation.ts'
 
 const CONCURRENT_REQUESTS = 8
 const MAX_KEY_CANDIDATES = 2000

@@ -1,8 +1,8 @@
 /** The routes of a keyspace at one epoch, against which the test checks where rows are stored. */
-import { assertDefined } from '../../../../base/assert.js'
-import type { RouteResponse } from '../../../../client/route-types.js'
-import { formatToken, tokenOf } from '../../../../ring/token.js'
-import type { TestNode } from './test-node.js'
+import { assertDefined } from '../../../../base/assert.ts'
+import type { RouteResponse } from '../../../../client/route-types.ts'
+import { formatToken, tokenOf } from '../../../../ring/token.ts'
+import type { TestNode } from './test-node.ts'
 
 /** The tokens of a range. The range that wraps around the ring has one span for each end. */
 export interface RouteSpan {

@@ -1,5 +1,5 @@
 /** How the tests of an external store report a violation. */
-import { ContractError } from '../../core/contract/case.js'
+import { ContractError } from '../../core/contract/case.ts'
 
 const SHOWN_VALUE_BYTES = 60
 

@@ -2,11 +2,11 @@
 import {
   findLinearizabilityViolation,
   type RegisterOperation,
-} from '../../../../../simulations/checkers/linearizability.js'
-import { Random } from '../../../../base/random.js'
-import { RuleViolation } from './violation.js'
-import { type TestCluster } from './test-cluster.js'
-import type { TestNode } from './test-node.js'
+} from '../../../../../simulations/checkers/linearizability.ts'
+import { Random } from '../../../../base/random.ts'
+import { RuleViolation } from './violation.ts'
+import { type TestCluster } from './test-cluster.ts'
+import type { TestNode } from './test-node.ts'
 
 const CLIENT_COUNT = 3
 const KEYS_PER_CLIENT = 4

@@ -3,7 +3,7 @@
  * `for (const { name, run } of cases) test(name, run)`. A failing case rejects with the expected
  * and actual values. Randomised cases include their seed in their name.
  */
-import { StorageError } from '../../../../base/storage.js'
+import { StorageError } from '../../../../base/storage.ts'
 
 /** One requirement of a contract, as a test that is independent of the test runner. */
 export interface ContractCase {

@@ -4,9 +4,9 @@
  * corrupt file, a full disk) are left to each engine's own tests; `batchesForever` and
  * `checkBatches` are the two halves of a kill test.
  */
-import { compareBytes } from '../../../../base/byte-order.js'
-import { Random } from '../../../../base/random.js'
-import { MemoryStorage } from '../memory-storage.js'
+import { compareBytes } from '../../../../base/byte-order.ts'
+import { Random } from '../../../../base/random.ts'
+import { MemoryStorage } from '../memory-storage.ts'
 import {
   MAX_CONSECUTIVE_EMPTY_BATCHES,
   MAX_STORAGE_KEY_BYTES,
@@ -17,7 +17,7 @@ import {
   type Engine,
   type Entry,
   type Span,
-} from '../../../../base/storage.js'
+} from '../../../../base/storage.ts'
 import {
   defineCases,
   expectSame,
@@ -25,7 +25,7 @@ import {
   type ContractCase,
   type ContractFixture,
   type ContractFixtureFactory,
-} from './case.js'
+} from './case.ts'
 
 /** The most key and value bytes that an agent writes in one batch. */
 const MAX_WRITE_BYTES = 4 * 1024 * 1024

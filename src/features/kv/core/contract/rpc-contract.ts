@@ -2,11 +2,11 @@
  * Contract tests for RPC transports, run on a client and a server: request and response, pull-based
  * streams with backpressure, resumption after a lost connection, and descriptive errors.
  */
-import { compareBytes } from '../../../../base/byte-order.js'
-import { readUint32 } from '../../../../base/bytes.js'
-import type { Address } from '../../../../base/machine.js'
-import { STREAM_WINDOW_BYTES, MAX_RPC_PAYLOAD_BYTES, RpcError } from '../../../../base/rpc.js'
-import type { StreamChunk, Rpc, RpcErrorKind, Service } from '../../../../base/rpc.js'
+import { compareBytes } from '../../../../base/byte-order.ts'
+import { readUint32 } from '../../../../base/bytes.ts'
+import type { Address } from '../../../../base/machine.ts'
+import { STREAM_WINDOW_BYTES, MAX_RPC_PAYLOAD_BYTES, RpcError } from '../../../../base/rpc.ts'
+import type { StreamChunk, Rpc, RpcErrorKind, Service } from '../../../../base/rpc.ts'
 import {
   defineCases,
   expectSame,
@@ -15,7 +15,7 @@ import {
   type ContractCase,
   type ContractFixture,
   type ContractFixtureFactory,
-} from './case.js'
+} from './case.ts'
 
 /** A client (`asker`) and a server (`answerer`) that can reach each other. */
 export interface RpcPair {

@@ -2,14 +2,14 @@
  * Contract tests for stores: the engine contract, plus digests, batch limits and behaviour after
  * close.
  */
-import { Random } from '../../../../base/random.js'
-import { MemoryStorage } from '../memory-storage.js'
+import { Random } from '../../../../base/random.ts'
+import { MemoryStorage } from '../memory-storage.ts'
 import {
   MAX_SCAN_BATCH_BYTES,
   ALL_KEYS,
   countEntryBytes,
   type Storage,
-} from '../../../../base/storage.js'
+} from '../../../../base/storage.ts'
 import {
   defineCases,
   expectClosed,
@@ -17,8 +17,8 @@ import {
   expectThat,
   type ContractCase,
   type ContractFixtureFactory,
-} from './case.js'
-import { applyRandomStep, engineContract, randomSpan } from './engine-contract.js'
+} from './case.ts'
+import { applyRandomStep, engineContract, randomSpan } from './engine-contract.ts'
 
 /**
  * Returns the contract tests that every `Storage` must pass.

@@ -2,8 +2,8 @@
  * Contract tests for write-ahead logs: unique positions, ordering, trimming and reopening. The
  * oracle is an array.
  */
-import { Random } from '../../../../base/random.js'
-import { MAX_WAL_RECORD_BYTES, type Logged, type Position, type Wal } from '../wal.js'
+import { Random } from '../../../../base/random.ts'
+import { MAX_WAL_RECORD_BYTES, type Logged, type Position, type Wal } from '../wal.ts'
 import {
   defineCases,
   expectClosed,
@@ -12,7 +12,7 @@ import {
   type ContractCase,
   type ContractFixture,
   type ContractFixtureFactory,
-} from './case.js'
+} from './case.ts'
 
 /**
  * Returns the contract tests that every `Wal` must pass.

@@ -4,9 +4,9 @@
  * published the current epoch. A row left on a former owner may be the only copy of a write, and
  * below the watermark it would count as deleted.
  */
-import { decodePrefix, encodeToBytes, varint } from '../../../../base/codec.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import type { RingRecord } from '../../../../cluster/record/record.js'
+import { decodePrefix, encodeToBytes, varint } from '../../../../base/codec.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import type { RingRecord } from '../../../../cluster/record/record.ts'
 
 export function encodeNumberMetadata(number: number): Uint8Array {
   return encodeToBytes(varint, number, 8)

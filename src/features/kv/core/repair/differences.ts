@@ -1,11 +1,11 @@
 /** Compares the sketches and row summaries of replicas, to find what each of them lacks. */
-import { at } from '../../../../base/assert.js'
-import { compareBytes } from '../../../../base/byte-order.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import type { Range } from '../../../../ring/range.js'
-import { sameToken } from '../../../../ring/token.js'
-import { getSubrange } from './segment.js'
-import type { RowSummary, BucketSketch } from './sketch.js'
+import { at } from '../../../../base/assert.ts'
+import { compareBytes } from '../../../../base/byte-order.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import type { Range } from '../../../../ring/range.ts'
+import { sameToken } from '../../../../ring/token.ts'
+import { getSubrange } from './segment.ts'
+import type { RowSummary, BucketSketch } from './sketch.ts'
 
 /** Each replica returns one sketch per bucket. */
 export const BUCKETS_PER_SEGMENT = 256

@@ -8,17 +8,17 @@ import {
   CLEANED_METADATA_KEY,
   EXTERNAL_STORE_METADATA_KEY,
   REPAIR_METADATA_KEY,
-} from '../../../../base/metadata-keys.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import { encodeCaughtUpGeneration } from '../../../../cluster/changes/wire/caught-up-metadata.js'
-import { decodeRepairMetadata } from '../../../../reports/repair-metadata.js'
-import type { ReplicaState } from '../../../../reports/replica-state.js'
-import { getLocalState, StatePublisher } from '../local-state.js'
-import { ClusterView } from '../cluster-view.js'
-import type { NodeCommand, NodeEvent } from '../../../../node/node.js'
-import { encodeNumberMetadata, decodeNumberMetadata } from './cleanup-metadata.js'
-import type { RepairSegment } from './segment.js'
-import { StoreReplica, type StoreReplicaDeps } from './store-replica.js'
+} from '../../../../base/metadata-keys.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import { encodeCaughtUpGeneration } from '../../../../cluster/changes/wire/caught-up-metadata.ts'
+import { decodeRepairMetadata } from '../../../../reports/repair-metadata.ts'
+import type { ReplicaState } from '../../../../reports/replica-state.ts'
+import { getLocalState, StatePublisher } from '../local-state.ts'
+import { ClusterView } from '../cluster-view.ts'
+import type { NodeCommand, NodeEvent } from '../../../../node/node.ts'
+import { encodeNumberMetadata, decodeNumberMetadata } from './cleanup-metadata.ts'
+import type { RepairSegment } from './segment.ts'
+import { StoreReplica, type StoreReplicaDeps } from './store-replica.ts'
 
 const WATCHED_KEYS: readonly string[] = [EXTERNAL_STORE_METADATA_KEY, REPAIR_METADATA_KEY]
 

@@ -1,9 +1,9 @@
 /** Wire formats for reading many hinted rows from a replica at once. */
-import { blob, flag, list, raw, struct, union, varint, type Infer } from '../../../../base/codec.js'
-import { MAX_STORAGE_KEY_BYTES, MAX_STORAGE_VALUE_BYTES } from '../../../../base/storage.js'
-import { hostId } from '../../../../cluster/record/fields.js'
-import { defineWireFormat, type MessageOf } from '../wire-format.js'
-import { MAX_BATCH_HINTS } from './hints.js'
+import { blob, flag, list, raw, struct, union, varint, type Infer } from '../../../../base/codec.ts'
+import { MAX_STORAGE_KEY_BYTES, MAX_STORAGE_VALUE_BYTES } from '../../../../base/storage.ts'
+import { hostId } from '../../../../cluster/record/fields.ts'
+import { defineWireFormat, type MessageOf } from '../wire-format.ts'
+import { MAX_BATCH_HINTS } from './hints.ts'
 
 const MAX_RANK_BYTES = 32
 const ROW_HASH_BYTES = 8

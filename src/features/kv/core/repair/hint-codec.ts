@@ -6,11 +6,11 @@
  * long key is stored under the key's hash, with the key itself as the value.
  */
 import { sha256 } from '@noble/hashes/sha2.js'
-import { Writer } from '../../../../base/bytes.js'
-import { decodePrefix, encodeToBytes, struct, varint, type Infer } from '../../../../base/codec.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import type { Entry, Span } from '../../../../base/storage.js'
-import { hostId as hostIdCodec } from '../../../../cluster/record/fields.js'
+import { Writer } from '../../../../base/bytes.ts'
+import { decodePrefix, encodeToBytes, struct, varint, type Infer } from '../../../../base/codec.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import type { Entry, Span } from '../../../../base/storage.ts'
+import { hostId as hostIdCodec } from '../../../../cluster/record/fields.ts'
 
 /**
  * A hint's key is `!h`, the replica's host ID, and then either the row's storage key or

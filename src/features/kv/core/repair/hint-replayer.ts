@@ -6,14 +6,14 @@
  * While a range moves, its new replicas inherit the hints of the old ones, because they may have
  * streamed the range from a replica that still lacked those rows.
  */
-import type { ClusterView } from '../cluster-view.js'
-import { getReplicaPlan, includesReplica } from '../../../../cluster/plan/replica-plan.js'
-import { findRingMember, type RingRecord } from '../../../../cluster/record/record.js'
-import { decodeRowLocation } from '../row.js'
-import type { Hints } from './hints.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import type { AdaptiveRateLimiter } from '../rate-limiter.js'
-import { StopSignal, type WorkerClock } from '../../../../base/timers.js'
+import type { ClusterView } from '../cluster-view.ts'
+import { getReplicaPlan, includesReplica } from '../../../../cluster/plan/replica-plan.ts'
+import { findRingMember, type RingRecord } from '../../../../cluster/record/record.ts'
+import { decodeRowLocation } from '../row.ts'
+import type { Hints } from './hints.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import type { AdaptiveRateLimiter } from '../rate-limiter.ts'
+import { StopSignal, type WorkerClock } from '../../../../base/timers.ts'
 
 export interface HintReplayerDeps {
   readonly hints: Hints

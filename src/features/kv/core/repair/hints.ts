@@ -7,11 +7,11 @@
  * beyond that, only the time of the last miss is recorded, and repair does the rest. Hints never
  * make a write fail, and a crash loses those not yet flushed.
  */
-import { at } from '../../../../base/assert.js'
-import type { Millis } from '../../../../base/machine.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import { scanPastCorruptRows } from '../corrupt-row-scan.js'
-import { isTooFarAhead } from '../hybrid-clock.js'
+import { at } from '../../../../base/assert.ts'
+import type { Millis } from '../../../../base/machine.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import { scanPastCorruptRows } from '../corrupt-row-scan.ts'
+import { isTooFarAhead } from '../hybrid-clock.ts'
 import {
   CorruptRowError,
   NO_OP_CHANGE,
@@ -20,7 +20,7 @@ import {
   type Entry,
   type Span,
   type Storage,
-} from '../../../../base/storage.js'
+} from '../../../../base/storage.ts'
 import {
   HINT_TOTALS_SPAN,
   encodeHintTotals,
@@ -30,8 +30,8 @@ import {
   decodeHintTotals,
   decodeHintedRowKey,
   type HintTotals,
-} from './hint-codec.js'
-import { readEach } from './read-each.js'
+} from './hint-codec.ts'
+import { readEach } from './read-each.ts'
 
 /** Counts the bytes of the row keys. */
 export const MAX_HINT_BYTES_PER_REPLICA = 64 * 1024 * 1024

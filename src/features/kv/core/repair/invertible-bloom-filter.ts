@@ -7,9 +7,9 @@
  * contains only the rows that one has and the other lacks. A cell with a single row identifies that
  * row; removing the row from its other cells leaves more cells with a single row, and so on.
  */
-import { ln } from '../../../../base/math.js'
-import { scramble } from '../../../../base/random.js'
-import type { Token } from '../../../../ring/token.js'
+import { ln } from '../../../../base/math.ts'
+import { scramble } from '../../../../base/random.ts'
+import type { Token } from '../../../../ring/token.ts'
 
 /**
  * A cell has five 32-bit words: two for the token, two for the version's hash, and a checksum that

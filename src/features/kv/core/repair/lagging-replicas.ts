@@ -3,8 +3,8 @@
  * because hints deliver most missed writes. So the first repair waits until a report shows that hints
  * will not do, or until the replica stays behind.
  */
-import type { Millis } from '../../../../base/machine.js'
-import type { HostId } from '../../../../gossip/identity.js'
+import type { Millis } from '../../../../base/machine.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
 
 /**
  * A round does not cover the last minute. A replica that is still behind after this delay is repaired

@@ -5,15 +5,15 @@
  * other replicas. Meanwhile streaming adopts no purge watermarks, and moving ranges are repaired
  * only after their movements end.
  */
-import type { Millis } from '../../../../base/machine.js'
-import { StopSignal, type WorkerClock } from '../../../../base/timers.js'
-import type { ClusterView } from '../cluster-view.js'
-import type { MissedLog } from '../requests/missed-log.js'
-import { ALL_ROWS } from '../row.js'
-import type { VersionedStore } from '../store/versioned-store.js'
-import type { Hints } from './hints.js'
-import type { RepairReplica } from './repair-replica.js'
-import type { Repairer } from './repairer.js'
+import type { Millis } from '../../../../base/machine.ts'
+import { StopSignal, type WorkerClock } from '../../../../base/timers.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import type { MissedLog } from '../requests/missed-log.ts'
+import { ALL_ROWS } from '../row.ts'
+import type { VersionedStore } from '../store/versioned-store.ts'
+import type { Hints } from './hints.ts'
+import type { RepairReplica } from './repair-replica.ts'
+import type { Repairer } from './repairer.ts'
 
 const POLL_INTERVAL_MS: Millis = 1000
 

@@ -2,12 +2,12 @@
  * Reads which replicas the members report as having missed their writes. As in `repair status`, the
  * last report of a member that is down still counts.
  */
-import type { Millis } from '../../../../base/machine.js'
-import { MISSED_WRITES_METADATA_KEY, REPAIR_METADATA_KEY } from '../../../../base/metadata-keys.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import { decodeMissedWrites } from '../../../../reports/missed-writes-metadata.js'
-import { decodeRepairMetadata } from '../../../../reports/repair-metadata.js'
-import type { ClusterView } from '../cluster-view.js'
+import type { Millis } from '../../../../base/machine.ts'
+import { MISSED_WRITES_METADATA_KEY, REPAIR_METADATA_KEY } from '../../../../base/metadata-keys.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import { decodeMissedWrites } from '../../../../reports/missed-writes-metadata.ts'
+import { decodeRepairMetadata } from '../../../../reports/repair-metadata.ts'
+import type { ClusterView } from '../cluster-view.ts'
 
 interface ReportedMiss {
   readonly hostId: HostId

@@ -1,5 +1,5 @@
 /** Reads many keys from a store with few calls. */
-import type { Storage } from '../../../../base/storage.js'
+import type { Storage } from '../../../../base/storage.ts'
 
 /** Applies to stores that cannot read many keys in one call, so that clients' reads do not queue. */
 const MAX_CONCURRENT_LOOKUPS = 16

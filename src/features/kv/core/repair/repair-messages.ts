@@ -16,18 +16,18 @@ import {
   varint,
   type Codec,
   type Infer,
-} from '../../../../base/codec.js'
-import { entryCodec } from '../requests/request-codec.js'
-import { MAX_STORAGE_KEY_BYTES } from '../../../../base/storage.js'
+} from '../../../../base/codec.ts'
+import { entryCodec } from '../requests/request-codec.ts'
+import { MAX_STORAGE_KEY_BYTES } from '../../../../base/storage.ts'
 import {
   MAX_RING_MESSAGE_BYTES,
   hostId,
   range,
   token,
   tryEncode,
-} from '../../../../cluster/record/fields.js'
-import { RepairWatermarks } from '../store/repair-watermarks.js'
-import { EMPTY_SKETCH, type BucketSketch } from './sketch.js'
+} from '../../../../cluster/record/fields.ts'
+import { RepairWatermarks } from '../store/repair-watermarks.ts'
+import { EMPTY_SKETCH, type BucketSketch } from './sketch.ts'
 
 /** Stops a malformed message from declaring a huge list. */
 const MAX_LIST_ITEMS = 65_536

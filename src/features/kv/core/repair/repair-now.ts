@@ -1,9 +1,9 @@
 /** Implements `murmur repair now`, which makes all nodes repair a keyspace ahead of schedule. */
-import { encodeUtf8, readUtf8 } from '../../../../base/utf8.js'
-import type { ClusterView } from '../cluster-view.js'
-import { unknownMethodError, type Rpc, type Service } from '../../../../base/rpc.js'
-import type { RepairControl } from '../../../../reports/repair-progress.js'
-import type { HostId } from '../../../../gossip/identity.js'
+import { encodeUtf8, readUtf8 } from '../../../../base/utf8.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import { unknownMethodError, type Rpc, type Service } from '../../../../base/rpc.ts'
+import type { RepairControl } from '../../../../reports/repair-progress.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
 
 const REPAIR_NOW_METHOD = 'hasten/now'
 const CALL_OPTIONS = { timeout: 2000 }

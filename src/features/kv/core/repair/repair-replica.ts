@@ -2,34 +2,34 @@
  * The replica's side of a repair round, whether this node or another one leads it. The write
  * barrier is durable before any row is read for comparison.
  */
-import type { Millis } from '../../../../base/machine.js'
-import { rangeContains, type Range } from '../../../../ring/range.js'
-import type { VersionedStore } from '../store/versioned-store.js'
-import type { ClusterView } from '../cluster-view.js'
-import { decodeRowLocation, getRangeSpans } from '../row.js'
-import { countEntryBytes, type Entry, type Storage } from '../../../../base/storage.js'
+import type { Millis } from '../../../../base/machine.ts'
+import { rangeContains, type Range } from '../../../../ring/range.ts'
+import type { VersionedStore } from '../store/versioned-store.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import { decodeRowLocation, getRangeSpans } from '../row.ts'
+import { countEntryBytes, type Entry, type Storage } from '../../../../base/storage.ts'
 import {
   indicatesStaleDisk,
   raiseWatermarksTo,
   type RepairWatermarks,
-} from '../store/repair-watermarks.js'
-import { purgeIfBelowWatermark } from '../store/write-rules.js'
-import { isUnguardedTombstone } from '../version.js'
-import { InvertibleBloomFilter } from './invertible-bloom-filter.js'
-import { TombstoneCounts } from './tombstone-counts.js'
-import { findRoundRejection } from './round-admission.js'
-import type { RepairRoundRequest, RepairResponse } from './repair-messages.js'
+} from '../store/repair-watermarks.ts'
+import { purgeIfBelowWatermark } from '../store/write-rules.ts'
+import { isUnguardedTombstone } from '../version.ts'
+import { InvertibleBloomFilter } from './invertible-bloom-filter.ts'
+import { TombstoneCounts } from './tombstone-counts.ts'
+import { findRoundRejection } from './round-admission.ts'
+import type { RepairRoundRequest, RepairResponse } from './repair-messages.ts'
 import {
   addRowToFilter,
   summarizeRow,
   Sketcher,
   type RowSummary,
   type BucketSketch,
-} from './sketch.js'
-import type { AdaptiveRateLimiter } from '../rate-limiter.js'
-import type { TimeSlicer } from '../time-slicer.js'
-import type { RepairResponder } from './repair-service.js'
-import type { WorkerClock } from '../../../../base/timers.js'
+} from './sketch.ts'
+import type { AdaptiveRateLimiter } from '../rate-limiter.ts'
+import type { TimeSlicer } from '../time-slicer.ts'
+import type { RepairResponder } from './repair-service.ts'
+import type { WorkerClock } from '../../../../base/timers.ts'
 
 /** A fetch response ends with the row that exceeds this size. */
 const MAX_FETCH_BYTES = 256 * 1024

@@ -1,8 +1,8 @@
 /** The RPC service that handles requests from repair rounds led by other nodes. */
-import type { Service } from '../../../../base/rpc.js'
-import type { TombstoneCounts } from './tombstone-counts.js'
-import type { RepairRoundRequest, RepairResponse } from './repair-messages.js'
-import { decodeRepairRequest, encodeRepairResponse } from './repair-messages.js'
+import type { Service } from '../../../../base/rpc.ts'
+import type { TombstoneCounts } from './tombstone-counts.ts'
+import type { RepairRoundRequest, RepairResponse } from './repair-messages.ts'
+import { decodeRepairRequest, encodeRepairResponse } from './repair-messages.ts'
 
 export const REPAIR_METHOD = 'repair/ask'
 

@@ -3,11 +3,11 @@
  * back. A member that has kept its generation was only slow or cut off, and prompt repair would add
  * to the load that may have caused that.
  */
-import { findRingMember } from '../../../../cluster/record/record.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import type { NodeEvent } from '../../../../node/node.js'
-import type { ClusterView } from '../cluster-view.js'
-import type { Repairer } from './repairer.js'
+import { findRingMember } from '../../../../cluster/record/record.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import type { NodeEvent } from '../../../../node/node.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import type { Repairer } from './repairer.ts'
 
 export class ReplicaRestarts {
   private readonly cluster: ClusterView

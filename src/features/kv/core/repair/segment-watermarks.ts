@@ -2,12 +2,12 @@
  * The purge watermarks of repair segments. They are cached for each `WatermarkMap`, because even an
  * idle node needs those of all its segments, for each report and each turn.
  */
-import { memoize } from '../../../../base/cache.js'
-import type { Millis } from '../../../../base/machine.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import { getRangeSpans } from '../row.js'
-import type { WatermarkMap } from '../store/repair-watermarks.js'
-import type { RepairSegment } from './segment.js'
+import { memoize } from '../../../../base/cache.ts'
+import type { Millis } from '../../../../base/machine.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import { getRangeSpans } from '../row.ts'
+import type { WatermarkMap } from '../store/repair-watermarks.ts'
+import type { RepairSegment } from './segment.ts'
 
 interface LowestWatermark {
   readonly keyspace: string

@@ -3,18 +3,18 @@
  * chooses the boundaries and sends them to the other replicas, which need no matching segments
  * because they store their watermarks by row key.
  */
-import type { HostId } from '../../../../gossip/identity.js'
-import { getPlacement, listReplicatedPositions } from '../../../../ring/placement.js'
-import { rangeContains, rangeFraction, type Range } from '../../../../ring/range.js'
-import { sameToken, offsetToken, type Token } from '../../../../ring/token.js'
-import { diffPlacements } from '../../../../ring/transfer.js'
-import { getMovePlacements, changesQuorumGroups } from '../../../../cluster/plan/affected-ranges.js'
-import { getTokenRing } from '../../../../cluster/plan/layout.js'
+import type { HostId } from '../../../../gossip/identity.ts'
+import { getPlacement, listReplicatedPositions } from '../../../../ring/placement.ts'
+import { rangeContains, rangeFraction, type Range } from '../../../../ring/range.ts'
+import { sameToken, offsetToken, type Token } from '../../../../ring/token.ts'
+import { diffPlacements } from '../../../../ring/transfer.ts'
+import { getMovePlacements, changesQuorumGroups } from '../../../../cluster/plan/affected-ranges.ts'
+import { getTokenRing } from '../../../../cluster/plan/layout.ts'
 import {
   findKeyspaceByLabel,
   getKeyspaceLabel,
   type RingRecord,
-} from '../../../../cluster/record/record.js'
+} from '../../../../cluster/record/record.ts'
 
 /** Ranges are split at this token, so that each segment is one contiguous span of the store. */
 const GREATEST_TOKEN: Token = { hi: 0x7fffffff, lo: 0xffffffff }

@@ -8,23 +8,23 @@
  * Rows that a wrong clock timestamped far in the future are included, since their time may never
  * come.
  */
-import type { Millis } from '../../../../base/machine.js'
-import { scramble } from '../../../../base/random.js'
-import { rangeFraction, type Range } from '../../../../ring/range.js'
+import type { Millis } from '../../../../base/machine.ts'
+import { scramble } from '../../../../base/random.ts'
+import { rangeFraction, type Range } from '../../../../ring/range.ts'
 import {
   compareTokens,
   hashKey,
   sameToken,
   fractionBetween,
   type Token,
-} from '../../../../ring/token.js'
-import { MAX_CLOCK_AHEAD_MS } from '../hybrid-clock.js'
-import { decodeRowToken } from '../row.js'
-import type { Entry } from '../../../../base/storage.js'
-import { decodeVersionMillis, decodeRowVersion } from '../version.js'
-import { purgeIfBelowWatermark } from '../store/write-rules.js'
-import type { InvertibleBloomFilter } from './invertible-bloom-filter.js'
-import { getSubrangeEnd } from './segment.js'
+} from '../../../../ring/token.ts'
+import { MAX_CLOCK_AHEAD_MS } from '../hybrid-clock.ts'
+import { decodeRowToken } from '../row.ts'
+import type { Entry } from '../../../../base/storage.ts'
+import { decodeVersionMillis, decodeRowVersion } from '../version.ts'
+import { purgeIfBelowWatermark } from '../store/write-rules.ts'
+import type { InvertibleBloomFilter } from './invertible-bloom-filter.ts'
+import { getSubrangeEnd } from './segment.ts'
 
 /** The time window that selects which row versions are compared. */
 export interface ComparisonWindow {

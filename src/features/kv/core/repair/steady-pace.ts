@@ -2,7 +2,7 @@
  * Spaces out the rounds that are not urgent. A node gets a turn at a fixed interval, whatever
  * has happened, so that no movement or false down event adds to the cluster's load.
  */
-import type { Millis } from '../../../../base/machine.js'
+import type { Millis } from '../../../../base/machine.ts'
 
 /** A node with many segments gets its turns sooner, so that it could lead them all in this time. */
 const MAX_PASS_MS: Millis = 3 * 3_600_000

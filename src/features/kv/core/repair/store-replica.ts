@@ -4,23 +4,23 @@
  * that itself and reports which replicas it reached. The leader then sees no differences, and
  * raises the purge watermark once every replica has compared with all others.
  */
-import { at } from '../../../../base/assert.js'
-import type { Millis } from '../../../../base/machine.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import type { ScheduleTimer } from '../../../../base/timers.js'
-import type { Range } from '../../../../ring/range.js'
+import { at } from '../../../../base/assert.ts'
+import type { Millis } from '../../../../base/machine.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import type { ScheduleTimer } from '../../../../base/timers.ts'
+import type { Range } from '../../../../ring/range.ts'
 import {
   WatermarkMap,
   raiseWatermarksTo,
   type RepairWatermarks,
-} from '../store/repair-watermarks.js'
-import { getRowRecoveryRequirements } from '../requests/consistency.js'
-import type { ClusterView } from '../cluster-view.js'
-import { getReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
-import { getRangeSpans } from '../row.js'
-import { findRoundRejection } from './round-admission.js'
-import type { RepairSegment } from './segment.js'
-import type { RepairRoundRequest, RepairResponse } from './repair-messages.js'
+} from '../store/repair-watermarks.ts'
+import { getRowRecoveryRequirements } from '../requests/consistency.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import { getReplicaPlan } from '../../../../cluster/plan/replica-plan.ts'
+import { getRangeSpans } from '../row.ts'
+import { findRoundRejection } from './round-admission.ts'
+import type { RepairSegment } from './segment.ts'
+import type { RepairRoundRequest, RepairResponse } from './repair-messages.ts'
 
 /**
  * How long the store may take to compare a segment. After that the round fails, and is retried with

@@ -2,9 +2,9 @@
  * Counts a replica's tombstones, for operators. Each segment is counted when it is repaired, so the
  * total is only as recent as each segment's last round.
  */
-import { rangesOverlap, type Range } from '../../../../ring/range.js'
-import { includesReplica, getReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
-import type { RepairRoundView } from './round-admission.js'
+import { rangesOverlap, type Range } from '../../../../ring/range.ts'
+import { includesReplica, getReplicaPlan } from '../../../../cluster/plan/replica-plan.ts'
+import type { RepairRoundView } from './round-admission.ts'
 
 export interface TombstoneCount {
   readonly keyspace: string

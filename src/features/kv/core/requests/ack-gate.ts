@@ -5,9 +5,9 @@
  * All holds draw on one budget, so that neither retries nor concurrent snapshots add up to the
  * timeout of a write. It refills while nothing is held.
  */
-import { forEachDeferringErrors } from '../../../../base/for-all.js'
-import type { Millis } from '../../../../base/machine.js'
-import type { ServiceClock } from '../../../../base/timers.js'
+import { forEachDeferringErrors } from '../../../../base/for-all.ts'
+import type { Millis } from '../../../../base/machine.ts'
+import type { ServiceClock } from '../../../../base/timers.ts'
 
 /** The full budget. It leaves a write most of its default timeout of 2 s. */
 export const MAX_ACK_HOLD_MS: Millis = 500

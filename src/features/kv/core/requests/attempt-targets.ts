@@ -1,10 +1,10 @@
 /** The replicas of one attempt: which to contact first, and how long to wait for them. */
-import type { Millis } from '../../../../base/machine.js'
-import type { RingRecord } from '../../../../cluster/record/record.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import type { Member } from '../../../../ring/member.js'
-import { isCounted, type AckRequirement } from './consistency.js'
-import type { ReplicaLatencies } from './replica-latencies.js'
+import type { Millis } from '../../../../base/machine.ts'
+import type { RingRecord } from '../../../../cluster/record/record.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import type { Member } from '../../../../ring/member.ts'
+import { isCounted, type AckRequirement } from './consistency.ts'
+import type { ReplicaLatencies } from './replica-latencies.ts'
 
 /**
  * How long to wait for a replica whose latency is unmeasured, or that an attempt can do without.

@@ -2,13 +2,13 @@
  * A coordinator's attempts. Each runs under one ring record, and decides which replicas to contact
  * and when their responses suffice. The attempt of a client's read is in `read-attempt.ts`.
  */
-import { NEVER, type Millis } from '../../../../base/machine.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import { maxHlcTime, MIN_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
-import { mergeVersions } from '../store/row-fence.js'
-import { HEDGE_DELAY_MS, type AttemptTargets } from './attempt-targets.js'
-import { AckTally, type AckRequirement } from './consistency.js'
-import { ROW_CORRUPT_REASON, type ReplicaCommand, type ReplicaResponse } from './request.js'
+import { NEVER, type Millis } from '../../../../base/machine.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import { maxHlcTime, MIN_HLC_TIME, type HlcTime } from '../hybrid-clock.ts'
+import { mergeVersions } from '../store/row-fence.ts'
+import { HEDGE_DELAY_MS, type AttemptTargets } from './attempt-targets.ts'
+import { AckTally, type AckRequirement } from './consistency.ts'
+import { ROW_CORRUPT_REASON, type ReplicaCommand, type ReplicaResponse } from './request.ts'
 
 export interface AttemptRequest {
   readonly to: HostId

@@ -7,10 +7,10 @@
  * a slow replica do not hold up the next batch, if they are at most half of theirs. A batch runs
  * only after it has closed, so whatever it sends to replicas is later than all of its requests.
  */
-import { InFlightMap } from '../../../../base/in-flight-map.js'
-import type { Millis } from '../../../../base/machine.js'
-import type { ServiceClock } from '../../../../base/timers.js'
-import type { BatchRow, GetRequest, PutRequest } from './client-request.js'
+import { InFlightMap } from '../../../../base/in-flight-map.ts'
+import type { Millis } from '../../../../base/machine.ts'
+import type { ServiceClock } from '../../../../base/timers.ts'
+import type { BatchRow, GetRequest, PutRequest } from './client-request.ts'
 
 /**
  * Limits the keys and values in one batch, which must fit in an RPC message. A larger row is sent

@@ -1,8 +1,8 @@
 /** The reads and writes that clients request from a coordinator. */
-import type { ConsistencyLevel } from '../../../../base/consistency-level.js'
-import type { Entry } from '../../../../base/storage.js'
-import type { HlcTime } from '../hybrid-clock.js'
-import { encodeRowVersion, type Fence, type RowTimestamp } from '../version.js'
+import type { ConsistencyLevel } from '../../../../base/consistency-level.ts'
+import type { Entry } from '../../../../base/storage.ts'
+import type { HlcTime } from '../hybrid-clock.ts'
+import { encodeRowVersion, type Fence, type RowTimestamp } from '../version.ts'
 
 /** A client's request to write or delete a row. */
 export interface PutRequest {

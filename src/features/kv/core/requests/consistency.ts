@@ -5,12 +5,12 @@
  * QUORUM read sees every QUORUM write. The barriers of range movements wait for majorities for the
  * same reason.
  */
-import type { HostId } from '../../../../gossip/identity.js'
-import type { Member } from '../../../../ring/member.js'
-import { getEffectiveLocation } from '../../../../ring/placement.js'
-import type { ReplicaSet } from '../../../../cluster/plan/replica-plan.js'
-import { majority } from '../../../../cluster/record/record.js'
-import type { ConsistencyLevel } from '../../../../base/consistency-level.js'
+import type { HostId } from '../../../../gossip/identity.ts'
+import type { Member } from '../../../../ring/member.ts'
+import { getEffectiveLocation } from '../../../../ring/placement.ts'
+import type { ReplicaSet } from '../../../../cluster/plan/replica-plan.ts'
+import { majority } from '../../../../cluster/record/record.ts'
+import type { ConsistencyLevel } from '../../../../base/consistency-level.ts'
 
 /**
  * Requires `count` acknowledgements from the replicas in `from`. It cannot be met if `count`

@@ -2,13 +2,13 @@
  * Restores rows that are corrupt on this node's disk from the other replicas. A row that cannot be
  * restored stays unreadable until it is overwritten.
  */
-import { readUtf8 } from '../../../../base/utf8.js'
+import { readUtf8 } from '../../../../base/utf8.ts'
 import { bytesToHex } from '@noble/hashes/utils.js'
-import type { RowOperationOutcome } from './coordinator.js'
-import type { VersionedStore } from '../store/versioned-store.js'
-import { decodeClientKey, decodeRowKeyspace, decodeRowEntry } from '../row.js'
-import { CorruptRowError, type Entry } from '../../../../base/storage.js'
-import { createFinding, type Finding } from '../../../../reports/finding.js'
+import type { RowOperationOutcome } from './coordinator.ts'
+import type { VersionedStore } from '../store/versioned-store.ts'
+import { decodeClientKey, decodeRowKeyspace, decodeRowEntry } from '../row.ts'
+import { CorruptRowError, type Entry } from '../../../../base/storage.ts'
+import { createFinding, type Finding } from '../../../../reports/finding.ts'
 
 export interface CorruptRowRepairerDeps {
   readonly store: Pick<VersionedStore, 'replace' | 'verifyRow'>

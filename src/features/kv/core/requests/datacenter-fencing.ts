@@ -14,9 +14,9 @@
  *
  * `steps.ts` applies rules 1 and 2. `test/cluster/fencing-model.slow.test.ts` checks all three.
  */
-import type { ReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
-import { getEffectiveLocation } from '../../../../ring/placement.js'
-import { hasGuardOrToken } from '../version.js'
+import type { ReplicaPlan } from '../../../../cluster/plan/replica-plan.ts'
+import { getEffectiveLocation } from '../../../../ring/placement.ts'
+import { hasGuardOrToken } from '../version.ts'
 
 /** Whether the replicas of a row, old and new, are in more than one datacenter. */
 export function spansDatacenters(replicaPlan: ReplicaPlan | undefined): boolean {

@@ -8,10 +8,10 @@
  * another value.
  */
 import { sha256 } from '@noble/hashes/sha2.js'
-import { compareBytes } from '../../../../base/byte-order.js'
-import type { Hash } from '../digester.js'
-import { decodeReplicaReply, encodeReplicaReply, encodeReplicaRequest } from './request-codec.js'
-import type { ReplicaReply, ReplicaRowRequest } from './request.js'
+import { compareBytes } from '../../../../base/byte-order.ts'
+import type { Hash } from '../digester.ts'
+import { decodeReplicaReply, encodeReplicaReply, encodeReplicaRequest } from './request-codec.ts'
+import type { ReplicaReply, ReplicaRowRequest } from './request.ts'
 
 const DIGEST_BYTES = 32
 /** For a shorter version, the digest would save too little. */

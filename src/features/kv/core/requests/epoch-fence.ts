@@ -7,17 +7,17 @@
  * on the ring do not affect it. There is no grace period for the previous epoch:
  * test/cluster/range-movement-model.medium.test.ts shows how that would lose writes.
  */
-import type { HostId } from '../../../../gossip/identity.js'
-import { findBannedNode, type RingRecord } from '../../../../cluster/record/record.js'
+import type { HostId } from '../../../../gossip/identity.ts'
+import { findBannedNode, type RingRecord } from '../../../../cluster/record/record.ts'
 import {
   includesReplica,
   getReplicaPlan,
   isSameReplicaPlan,
   type ReplicaPlan,
   type RowLocation,
-} from '../../../../cluster/plan/replica-plan.js'
-import { decodeRowLocation } from '../row.js'
-import { getCommandKey, type ReplicaRowRequest } from './request.js'
+} from '../../../../cluster/plan/replica-plan.ts'
+import { decodeRowLocation } from '../row.ts'
+import { getCommandKey, type ReplicaRowRequest } from './request.ts'
 
 export type EpochFenceDecision =
   | { readonly kind: 'serve' }

@@ -3,19 +3,19 @@
  * forwarder decides nothing and stores no hints: each replica checks the coordinator's epoch
  * itself, and the coordinator handles each reply, or its absence, as if it had called directly.
  */
-import type { MemberLifetime } from '../../../../base/member-lifetime.js'
-import { ByteSemaphore } from '../../../../base/byte-semaphore.js'
-import type { Millis } from '../../../../base/machine.js'
-import { withTimeout, type ScheduleTimer } from '../../../../base/timers.js'
-import type { HostId } from '../../../../gossip/identity.js'
+import type { MemberLifetime } from '../../../../base/member-lifetime.ts'
+import { ByteSemaphore } from '../../../../base/byte-semaphore.ts'
+import type { Millis } from '../../../../base/machine.ts'
+import { withTimeout, type ScheduleTimer } from '../../../../base/timers.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
 import {
   decodeForwardRequest,
   encodeForwardReply,
   FORWARD_METHOD,
   SPLIT_BATCH_METHOD,
   unpackRequests,
-} from './forwarding-codec.js'
-import { BATCH_WRITE_METHOD } from './request-codec.js'
+} from './forwarding-codec.ts'
+import { BATCH_WRITE_METHOD } from './request-codec.ts'
 
 /** Further requests to the replica are not forwarded, so their coordinators send them directly. */
 export const MAX_FORWARDED_BYTES_PER_REPLICA = 16 * 1024 * 1024

@@ -10,12 +10,12 @@ import {
   struct,
   varint,
   type Infer,
-} from '../../../../base/codec.js'
-import { at } from '../../../../base/assert.js'
-import { getOrCompute } from '../../../../base/cache.js'
-import { MAX_RPC_PAYLOAD_BYTES } from '../../../../base/rpc.js'
-import { countEntryBytes } from '../../../../base/storage.js'
-import { hostId } from '../../../../cluster/record/fields.js'
+} from '../../../../base/codec.ts'
+import { at } from '../../../../base/assert.ts'
+import { getOrCompute } from '../../../../base/cache.ts'
+import { MAX_RPC_PAYLOAD_BYTES } from '../../../../base/rpc.ts'
+import { countEntryBytes } from '../../../../base/storage.ts'
+import { hostId } from '../../../../cluster/record/fields.ts'
 import {
   BATCH_WRITE_METHOD,
   decodeWriteBatch,
@@ -25,8 +25,8 @@ import {
   MAX_ROWS_PER_BATCH,
   readdressRequest,
   REPLICA_REQUEST_METHOD,
-} from './request-codec.js'
-import type { ReplicaCommand, ReplicaRequest } from './request.js'
+} from './request-codec.ts'
+import type { ReplicaCommand, ReplicaRequest } from './request.ts'
 
 export const FORWARD_METHOD = 'kv/forward'
 /** Within a forwarded request: a batch of writes, of which each target gets only its own rows. */

@@ -3,22 +3,22 @@
  * token presentations. Timestamp queries are answered here with "unknown", which makes coordinators
  * read the row itself.
  */
-import type { Millis } from '../../../../base/machine.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import { compareHlcTimes, MAX_HLC_TIME, MIN_HLC_TIME } from '../hybrid-clock.js'
-import { decodeVersionTimestamp } from '../row.js'
-import { getTokenToRecord } from '../store/row-fence.js'
-import type { RowTimestamp } from '../version.js'
-import type { Entry } from '../../../../base/storage.js'
-import type { RowOperationOutcome } from './coordinator.js'
-import type { PutRequest, TooFarAhead } from './client-request.js'
-import { DataPlaneBase } from './data-plane.js'
+import type { Millis } from '../../../../base/machine.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import { compareHlcTimes, MAX_HLC_TIME, MIN_HLC_TIME } from '../hybrid-clock.ts'
+import { decodeVersionTimestamp } from '../row.ts'
+import { getTokenToRecord } from '../store/row-fence.ts'
+import type { RowTimestamp } from '../version.ts'
+import type { Entry } from '../../../../base/storage.ts'
+import type { RowOperationOutcome } from './coordinator.ts'
+import type { PutRequest, TooFarAhead } from './client-request.ts'
+import { DataPlaneBase } from './data-plane.ts'
 import {
   toClientOutcome,
   type DoneEffect,
   type PlaneEffect,
   type StartedRequest,
-} from './plane-effects.js'
+} from './plane-effects.ts'
 
 /** The result of a read or write. */
 export type HostedOutcome = Exclude<RowOperationOutcome, { readonly kind: 'moment' | 'open' }>

@@ -3,66 +3,66 @@
  * when enough have responded. This service performs its effects on the network and in the store,
  * and feeds back the results.
  */
-import { InFlightMap } from '../../../../base/in-flight-map.js'
-import { NEVER, type Millis, type Ticket } from '../../../../base/machine.js'
-import { type ReplicaOperation, type RowOperationOutcome } from './coordinator.js'
-import { DataPlane } from './data-plane.js'
-import type { GetRequest, PutRequest } from './client-request.js'
+import { InFlightMap } from '../../../../base/in-flight-map.ts'
+import { NEVER, type Millis, type Ticket } from '../../../../base/machine.ts'
+import { type ReplicaOperation, type RowOperationOutcome } from './coordinator.ts'
+import { DataPlane } from './data-plane.ts'
+import type { GetRequest, PutRequest } from './client-request.ts'
 import {
   toClientOutcome,
   type DoneEffect,
   type PlaneEffect,
   type Serial,
   type StartedRequest,
-} from './plane-effects.js'
-import { describeStoreError, LocalRowAccess } from './local-row-access.js'
-import { WaitingClients, type WaitingClient } from './waiting-clients.js'
-import { isTooFarAhead, MAX_HLC_TIME, MIN_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
-import type { VersionedStore } from '../store/versioned-store.js'
-import { isWriteAccepted } from './missed-write-tracker.js'
-import { ClientLoad } from '../client-load.js'
-import type { ClusterView } from '../cluster-view.js'
+} from './plane-effects.ts'
+import { describeStoreError, LocalRowAccess } from './local-row-access.ts'
+import { WaitingClients, type WaitingClient } from './waiting-clients.ts'
+import { isTooFarAhead, MAX_HLC_TIME, MIN_HLC_TIME, type HlcTime } from '../hybrid-clock.ts'
+import type { VersionedStore } from '../store/versioned-store.ts'
+import { isWriteAccepted } from './missed-write-tracker.ts'
+import { ClientLoad } from '../client-load.ts'
+import type { ClusterView } from '../cluster-view.ts'
 import {
   decodeRequest,
   encodeReply,
   MAX_KEYS_PER_READ_BATCH,
   MAX_ROWS_PER_BATCH,
-} from './request-codec.js'
-import { getCommandKey, isDiskFullRejection, listEntries, REPLICA_TIMEOUT_MS } from './request.js'
-import type { StoreReadResult } from './replica.js'
+} from './request-codec.ts'
+import { getCommandKey, isDiskFullRejection, listEntries, REPLICA_TIMEOUT_MS } from './request.ts'
+import type { StoreReadResult } from './replica.ts'
 import type {
   BatchReply,
   BatchResults,
   ReplicaCommand,
   ReplicaResponse,
   ReplicaRequest,
-} from './request.js'
-import { getReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
+} from './request.ts'
+import { getReplicaPlan } from '../../../../cluster/plan/replica-plan.ts'
 import {
   MAX_IN_FLIGHT_ROW_BYTES,
   decodeRowLocation,
   decodeRowKeyspace,
   encodeRowKey,
   decodeVersionTimestamp,
-} from '../row.js'
-import { decodeRowVersion, type RowTimestamp } from '../version.js'
-import type { Rpc, Service } from '../../../../base/rpc.js'
-import { countEntryBytes, type Storage } from '../../../../base/storage.js'
-import type { NodeCommand } from '../../../../node/node.js'
-import type { WriteResult } from '../store/write-rules.js'
-import { getKeyspaceLabel, type RingRecord } from '../../../../cluster/record/record.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import { ByteSemaphore } from '../../../../base/byte-semaphore.js'
-import { Batcher, type BatchLimits, type WaitingRow } from './batcher.js'
-import { at } from '../../../../base/assert.js'
-import { forEachDeferringErrors } from '../../../../base/for-all.js'
-import { isRestorableRemotely } from './datacenter-fencing.js'
-import { CorruptRowRepairer } from './corrupt-row-repair.js'
-import type { MissedLog } from './missed-log.js'
-import { AckGate } from './ack-gate.js'
-import { ReplicaTransport } from './replica-transport.js'
-import type { Hash } from '../digester.js'
-import type { ServiceClock } from '../../../../base/timers.js'
+} from '../row.ts'
+import { decodeRowVersion, type RowTimestamp } from '../version.ts'
+import type { Rpc, Service } from '../../../../base/rpc.ts'
+import { countEntryBytes, type Storage } from '../../../../base/storage.ts'
+import type { NodeCommand } from '../../../../node/node.ts'
+import type { WriteResult } from '../store/write-rules.ts'
+import { getKeyspaceLabel, type RingRecord } from '../../../../cluster/record/record.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import { ByteSemaphore } from '../../../../base/byte-semaphore.ts'
+import { Batcher, type BatchLimits, type WaitingRow } from './batcher.ts'
+import { at } from '../../../../base/assert.ts'
+import { forEachDeferringErrors } from '../../../../base/for-all.ts'
+import { isRestorableRemotely } from './datacenter-fencing.ts'
+import { CorruptRowRepairer } from './corrupt-row-repair.ts'
+import type { MissedLog } from './missed-log.ts'
+import { AckGate } from './ack-gate.ts'
+import { ReplicaTransport } from './replica-transport.ts'
+import type { Hash } from '../digester.ts'
+import type { ServiceClock } from '../../../../base/timers.ts'
 
 /** Further operations are rejected as busy. */
 const MAX_IN_FLIGHT_OPERATIONS = 4096

@@ -2,14 +2,14 @@
  * A replica's access to single rows of its own store. It restores or replaces corrupt rows where
  * that is safe, and turns store errors into the results that `Replica` expects.
  */
-import { CorruptRowError, StorageError, type Storage } from '../../../../base/storage.js'
-import { MAX_HLC_TIME } from '../hybrid-clock.js'
-import type { VersionedStore } from '../store/versioned-store.js'
-import type { WriteResult } from '../store/write-rules.js'
-import { decodeVersionMillis, type FenceToken } from '../version.js'
-import type { CorruptRowRepairer } from './corrupt-row-repair.js'
-import type { StoreReadResult, StoreWrite } from './replica.js'
-import { DISK_FULL_REASON, REPLICA_TIMEOUT_MS, type BatchResults } from './request.js'
+import { CorruptRowError, StorageError, type Storage } from '../../../../base/storage.ts'
+import { MAX_HLC_TIME } from '../hybrid-clock.ts'
+import type { VersionedStore } from '../store/versioned-store.ts'
+import type { WriteResult } from '../store/write-rules.ts'
+import { decodeVersionMillis, type FenceToken } from '../version.ts'
+import type { CorruptRowRepairer } from './corrupt-row-repair.ts'
+import type { StoreReadResult, StoreWrite } from './replica.ts'
+import { DISK_FULL_REASON, REPLICA_TIMEOUT_MS, type BatchResults } from './request.ts'
 
 export interface LocalRowAccessDeps {
   readonly storage: Pick<Storage, 'get' | 'recent'>

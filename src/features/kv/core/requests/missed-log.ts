@@ -2,16 +2,16 @@
  * Persists which replicas missed writes from this agent, and publishes that as node metadata. The
  * entries change when a replica goes down or comes back, not on every write.
  */
-import { MISSED_WRITES_METADATA_KEY } from '../../../../base/metadata-keys.js'
-import { MissedWriteTracker } from './missed-write-tracker.js'
+import { MISSED_WRITES_METADATA_KEY } from '../../../../base/metadata-keys.ts'
+import { MissedWriteTracker } from './missed-write-tracker.ts'
 import {
   encodeMissedWrites,
   type MissedWrites,
-} from '../../../../reports/missed-writes-metadata.js'
-import type { NodeCommand, NodeEvent } from '../../../../node/node.js'
-import type { RingRecord } from '../../../../cluster/record/record.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import type { ScheduleTimer } from '../../../../base/timers.js'
+} from '../../../../reports/missed-writes-metadata.ts'
+import type { NodeCommand, NodeEvent } from '../../../../node/node.ts'
+import type { RingRecord } from '../../../../cluster/record/record.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import type { ScheduleTimer } from '../../../../base/timers.ts'
 
 const RETRY_DELAY_MS = 10_000
 

@@ -4,22 +4,22 @@
  * caught up, through hints or a movement that streamed all its ranges again, or when the replica or
  * keyspace is gone.
  */
-import type { HostId } from '../../../../gossip/identity.js'
-import type { MissedWrites } from '../../../../reports/missed-writes-metadata.js'
-import { getOwnership } from '../../../../ring/ownership.js'
-import type { NodeEvent } from '../../../../node/node.js'
+import type { HostId } from '../../../../gossip/identity.ts'
+import type { MissedWrites } from '../../../../reports/missed-writes-metadata.ts'
+import { getOwnership } from '../../../../ring/ownership.ts'
+import type { NodeEvent } from '../../../../node/node.ts'
 import {
   getMovePlacements,
   computeMoveRefills,
   computeMoveTransfers,
-} from '../../../../cluster/plan/affected-ranges.js'
+} from '../../../../cluster/plan/affected-ranges.ts'
 import {
   findKeyspaceByLabel,
   findRingMember,
   type Move,
   type RingRecord,
-} from '../../../../cluster/record/record.js'
-import type { ReplicaResponse } from './request.js'
+} from '../../../../cluster/record/record.ts'
+import type { ReplicaResponse } from './request.ts'
 
 /** Tolerance for rounding errors when ring ownership fractions are summed. */
 const OWNERSHIP_EPSILON = 1e-9

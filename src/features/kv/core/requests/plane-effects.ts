@@ -1,14 +1,14 @@
 /** The effects that the data plane returns to its host. */
-import type { Entry } from '../../../../base/storage.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import type { RowOperationOutcome } from './coordinator.js'
-import type { StoreBatch, StoreQuery, StoreWrite } from './replica.js'
+import type { Entry } from '../../../../base/storage.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import type { RowOperationOutcome } from './coordinator.ts'
+import type { StoreBatch, StoreQuery, StoreWrite } from './replica.ts'
 import type {
   BatchReply,
   FetchRecordEffect,
   ReplicaCallOptions,
   ReplicaRequest,
-} from './request.js'
+} from './request.ts'
 
 /**
  * The ID of an operation or of a call to a replica. Both come from one sequence that starts at 1.

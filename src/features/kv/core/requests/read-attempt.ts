@@ -1,13 +1,13 @@
 /** One attempt to read a row, including its read repair. */
-import { NEVER, type Millis } from '../../../../base/machine.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import { isSameWrite } from '../store/row-fence.js'
-import { getTieVerdict, judgeRow, type RowEvidence } from '../store/row-verdict.js'
-import { compareVersions, toTombstone } from '../version.js'
-import type { AttemptRequest, AttemptSuccess, ReadCommand, ReplicaAttempt } from './attempts.js'
-import type { AttemptTargets } from './attempt-targets.js'
-import { AckTally, type AckRequirement } from './consistency.js'
-import type { ReplicaResponse } from './request.js'
+import { NEVER, type Millis } from '../../../../base/machine.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import { isSameWrite } from '../store/row-fence.ts'
+import { getTieVerdict, judgeRow, type RowEvidence } from '../store/row-verdict.ts'
+import { compareVersions, toTombstone } from '../version.ts'
+import type { AttemptRequest, AttemptSuccess, ReadCommand, ReplicaAttempt } from './attempts.ts'
+import type { AttemptTargets } from './attempt-targets.ts'
+import { AckTally, type AckRequirement } from './consistency.ts'
+import type { ReplicaResponse } from './request.ts'
 
 /**
  * How many replicas must respond to a read, and how many must then hold the version that it

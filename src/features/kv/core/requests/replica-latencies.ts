@@ -2,8 +2,8 @@
  * Recent response times of other nodes, like Cassandra's dynamic snitch. A moving average ranks the
  * nodes, and a percentile tells when a response is overdue.
  */
-import type { Millis } from '../../../../base/machine.js'
-import type { HostId } from '../../../../gossip/identity.js'
+import type { Millis } from '../../../../base/machine.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
 
 const WINDOW_SAMPLES = 128
 const PERCENTILE = 0.99

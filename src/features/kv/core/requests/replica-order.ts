@@ -1,8 +1,8 @@
 /** The order in which a coordinator prefers the replicas of a row. */
-import type { Millis } from '../../../../base/machine.js'
-import { includesReplica, type ReplicaPlan } from '../../../../cluster/plan/replica-plan.js'
-import type { Member } from '../../../../ring/member.js'
-import type { AttemptContext } from './attempt-targets.js'
+import type { Millis } from '../../../../base/machine.ts'
+import { includesReplica, type ReplicaPlan } from '../../../../cluster/plan/replica-plan.ts'
+import type { Member } from '../../../../ring/member.ts'
+import type { AttemptContext } from './attempt-targets.ts'
 
 /**
  * Orders the replicas that a read may contact. The criteria, most important first: the replica is

@@ -2,17 +2,17 @@
  * Carries a coordinator's requests to replicas, and decodes the replies. It also serves the methods
  * that wrap a plain request: forwarding and digest reads.
  */
-import type { Millis } from '../../../../base/machine.js'
-import { RpcError, type Rpc } from '../../../../base/rpc.js'
-import { withTimeout, type ServiceClock } from '../../../../base/timers.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import type { ClusterView } from '../cluster-view.js'
-import type { Hash } from '../digester.js'
-import { MIN_HLC_TIME } from '../hybrid-clock.js'
-import { DigestReads, restoreOmittedVersion, usesDigest } from './digest-reads.js'
-import { Forwarder } from './forwarder.js'
-import { FORWARD_METHOD, type ForwardRequest } from './forwarding-codec.js'
-import { ReplicaRouter } from './replica-router.js'
+import type { Millis } from '../../../../base/machine.ts'
+import { RpcError, type Rpc } from '../../../../base/rpc.ts'
+import { withTimeout, type ServiceClock } from '../../../../base/timers.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import type { Hash } from '../digester.ts'
+import { MIN_HLC_TIME } from '../hybrid-clock.ts'
+import { DigestReads, restoreOmittedVersion, usesDigest } from './digest-reads.ts'
+import { Forwarder } from './forwarder.ts'
+import { FORWARD_METHOD, type ForwardRequest } from './forwarding-codec.ts'
+import { ReplicaRouter } from './replica-router.ts'
 import {
   BATCH_READ_METHOD,
   decodeReply,
@@ -20,8 +20,8 @@ import {
   encodeRequest,
   getRequestMethod,
   REPLICA_REQUEST_METHOD,
-} from './request-codec.js'
-import type { BatchReply, ReplicaCallOptions, ReplicaRequest } from './request.js'
+} from './request-codec.ts'
+import type { BatchReply, ReplicaCallOptions, ReplicaRequest } from './request.ts'
 
 export interface ReplicaTransportDeps {
   readonly cluster: Pick<

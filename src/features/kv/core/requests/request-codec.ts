@@ -18,10 +18,10 @@ import {
   u48,
   union,
   varint,
-} from '../../../../base/codec.js'
-import { MAX_RPC_PAYLOAD_BYTES } from '../../../../base/rpc.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import { hostId } from '../../../../cluster/record/fields.js'
+} from '../../../../base/codec.ts'
+import { MAX_RPC_PAYLOAD_BYTES } from '../../../../base/rpc.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import { hostId } from '../../../../cluster/record/fields.ts'
 import {
   createBatchResponse,
   getCommandKey,
@@ -33,15 +33,15 @@ import {
   type ReplicaRequest,
   type ReplicaResponse,
   type ReplicaRowRequest,
-} from './request.js'
-import type { HlcTime } from '../hybrid-clock.js'
+} from './request.ts'
+import type { HlcTime } from '../hybrid-clock.ts'
 import {
   MAX_STORAGE_KEY_BYTES,
   countEntryBytes,
   MAX_STORAGE_VALUE_BYTES,
   type Entry,
-} from '../../../../base/storage.js'
-import { FenceToken, RowGuard } from '../version.js'
+} from '../../../../base/storage.ts'
+import { FenceToken, RowGuard } from '../version.ts'
 
 export const REPLICA_REQUEST_METHOD = 'kv/ask'
 export const BATCH_WRITE_METHOD = 'kv/batch'

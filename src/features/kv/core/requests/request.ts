@@ -3,11 +3,11 @@
  * these objects between their transport and the data plane, so kinds and field names are public
  * API.
  */
-import type { Millis } from '../../../../base/machine.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import type { HlcTime } from '../hybrid-clock.js'
-import type { Entry } from '../../../../base/storage.js'
-import type { FenceToken, RowGuard } from '../version.js'
+import type { Millis } from '../../../../base/machine.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import type { HlcTime } from '../hybrid-clock.ts'
+import type { Entry } from '../../../../base/storage.ts'
+import type { FenceToken, RowGuard } from '../version.ts'
 
 /** How long a coordinator waits for a replica: as long as the longest client operation. */
 export const REPLICA_TIMEOUT_MS: Millis = 30_000

@@ -18,23 +18,23 @@
  *   cannot surface later.
  * - With several datacenters, some of these steps need more replicas: see `datacenter-fencing.ts`.
  */
-import type { ConsistencyLevel } from '../../../../base/consistency-level.js'
-import { createRowFailure, findReplicaPlan } from './coordinator.js'
+import type { ConsistencyLevel } from '../../../../base/consistency-level.ts'
+import { createRowFailure, findReplicaPlan } from './coordinator.ts'
 import type {
   RowOperationFailure,
   ReplicaOperation,
   RowOperationOutcome,
   RingReader,
-} from './coordinator.js'
-import { spansDatacenters } from './datacenter-fencing.js'
+} from './coordinator.ts'
+import { spansDatacenters } from './datacenter-fencing.ts'
 import {
   compareTimestamps,
   mergeVersions,
   levelWithFence,
   findRejectingFence,
-} from '../store/row-fence.js'
-import type { HlcTime } from '../hybrid-clock.js'
-import type { ReplicaCommand } from './request.js'
+} from '../store/row-fence.ts'
+import type { HlcTime } from '../hybrid-clock.ts'
+import type { ReplicaCommand } from './request.ts'
 import {
   decodeRowVersion,
   encodeRowVersion,
@@ -42,8 +42,8 @@ import {
   type FenceToken,
   type RowTimestamp,
   type Version,
-} from '../version.js'
-import type { Entry } from '../../../../base/storage.js'
+} from '../version.ts'
+import type { Entry } from '../../../../base/storage.ts'
 
 export type RowOutcome = Extract<RowOperationOutcome, { kind: 'row' }>
 

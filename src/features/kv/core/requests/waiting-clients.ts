@@ -2,12 +2,12 @@
  * The clients of one operation. The response to a write is delayed until its row is on the local
  * disk, if this node is a replica of it, so that clients cannot fill the queue of the local store.
  */
-import { at } from '../../../../base/assert.js'
-import type { Millis } from '../../../../base/machine.js'
-import type { Entry } from '../../../../base/storage.js'
-import type { ServiceClock } from '../../../../base/timers.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import type { DoneEffect } from './plane-effects.js'
+import { at } from '../../../../base/assert.ts'
+import type { Millis } from '../../../../base/machine.ts'
+import type { Entry } from '../../../../base/storage.ts'
+import type { ServiceClock } from '../../../../base/timers.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import type { DoneEffect } from './plane-effects.ts'
 
 export interface WaitingClient {
   /** When the client gets its response at the latest, in monotonic time. */

@@ -1,9 +1,9 @@
 /** The steps of a write, which `steps.ts` describes. */
-import type { Millis } from '../../../../base/machine.js'
-import { createRowFailure } from './coordinator.js'
-import type { ReplicaOperation, RowOperationOutcome } from './coordinator.js'
-import { compareTimestamps } from '../store/row-fence.js'
-import { MAX_HLC_TIME, maxHlcTime, MIN_HLC_TIME } from '../hybrid-clock.js'
+import type { Millis } from '../../../../base/machine.ts'
+import { createRowFailure } from './coordinator.ts'
+import type { ReplicaOperation, RowOperationOutcome } from './coordinator.ts'
+import { compareTimestamps } from '../store/row-fence.ts'
+import { MAX_HLC_TIME, maxHlcTime, MIN_HLC_TIME } from '../hybrid-clock.ts'
 import {
   hasGuardOrToken,
   decodeRowVersion,
@@ -11,8 +11,8 @@ import {
   type Fence,
   type RowGuard,
   type Version,
-} from '../version.js'
-import type { Entry } from '../../../../base/storage.js'
+} from '../version.ts'
+import type { Entry } from '../../../../base/storage.ts'
 import {
   type RowOutcome,
   type RequestSteps,
@@ -25,7 +25,7 @@ import {
   decodeOutcomeVersion,
   findFenceFailure,
   isRetryableRejection,
-} from './steps.js'
+} from './steps.ts'
 
 /** The write cannot supersede the stored version, which has the highest possible timestamp. */
 const TIMESTAMP_EXHAUSTED = createRowFailure(

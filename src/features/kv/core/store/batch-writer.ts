@@ -2,15 +2,15 @@
  * Turns a group of tasks into one atomic write. The write includes the metadata that must be durable
  * with its rows: a raised timestamp bound, and the marker of the first fenced row.
  */
-import { partitionPoint } from '../../../../base/binary-search.js'
-import { compareBytes } from '../../../../base/byte-order.js'
-import type { Change, Entry, Storage } from '../../../../base/storage.js'
-import { decodeRowVersion, hasGuardOrToken } from '../version.js'
-import type { BatchFailure, FinalUpdate, QueuedTask } from './commit-queue.js'
-import type { LatestTimestampTracker } from './latest-timestamp.js'
-import { mergeVersions } from './row-fence.js'
-import { MAX_CONCURRENT_LOOKUPS } from './stored-row-reader.js'
-import type { StoredWatermarks } from './stored-watermarks.js'
+import { partitionPoint } from '../../../../base/binary-search.ts'
+import { compareBytes } from '../../../../base/byte-order.ts'
+import type { Change, Entry, Storage } from '../../../../base/storage.ts'
+import { decodeRowVersion, hasGuardOrToken } from '../version.ts'
+import type { BatchFailure, FinalUpdate, QueuedTask } from './commit-queue.ts'
+import type { LatestTimestampTracker } from './latest-timestamp.ts'
+import { mergeVersions } from './row-fence.ts'
+import { MAX_CONCURRENT_LOOKUPS } from './stored-row-reader.ts'
+import type { StoredWatermarks } from './stored-watermarks.ts'
 
 const EMPTY = new Uint8Array()
 /** `!g`, which sorts before all row keys. It is written with the store's first fenced row. */

@@ -6,13 +6,13 @@
  * their own write. Batches of client rows alternate with batches from streaming and repair, so
  * neither kind waits for more than one batch of the other.
  */
-import { countItemsThatFit } from '../../../../base/batch-size.js'
+import { countItemsThatFit } from '../../../../base/batch-size.ts'
 import {
   mayBeSingleRowFailure,
   StorageError,
   type Change,
   type Storage,
-} from '../../../../base/storage.js'
+} from '../../../../base/storage.ts'
 
 /**
  * Limits the keys and values in one batch, unless a single call has more. The store copies the

@@ -4,12 +4,12 @@
  * bound on all timestamps, and raises it in the same batch as the first row that reaches it. The
  * bound has some headroom, so that few batches need to raise it.
  */
-import { decodePrefix, encodeToBytes, withHeader, u48 } from '../../../../base/codec.js'
-import type { Millis } from '../../../../base/machine.js'
-import { MAX_HLC_TIME, maxHlcTime, MIN_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
-import type { Change, Entry } from '../../../../base/storage.js'
-import { decodeVersionTime } from '../version.js'
-import { ALL_ROWS } from '../row.js'
+import { decodePrefix, encodeToBytes, withHeader, u48 } from '../../../../base/codec.ts'
+import type { Millis } from '../../../../base/machine.ts'
+import { MAX_HLC_TIME, maxHlcTime, MIN_HLC_TIME, type HlcTime } from '../hybrid-clock.ts'
+import type { Change, Entry } from '../../../../base/storage.ts'
+import { decodeVersionTime } from '../version.ts'
+import { ALL_ROWS } from '../row.ts'
 
 /** `!m`, which sorts before all row keys. */
 export const TIMESTAMP_BOUND_KEY = Uint8Array.of(0x21, 0x6d)

@@ -2,10 +2,10 @@
  * A k-way merge of several stores' scans, which yields each row once, in key order and in its
  * newest version. Only one batch per store is in memory.
  */
-import { compareBytes } from '../../../../base/byte-order.js'
-import { partitionPoint } from '../../../../base/binary-search.js'
-import { mergeVersions } from './row-fence.js'
-import type { Entry } from '../../../../base/storage.js'
+import { compareBytes } from '../../../../base/byte-order.ts'
+import { partitionPoint } from '../../../../base/binary-search.ts'
+import { mergeVersions } from './row-fence.ts'
+import type { Entry } from '../../../../base/storage.ts'
 
 /** A scan and its current entry. */
 class Cursor {

@@ -8,7 +8,7 @@
  * It learns the bounds from the rows themselves, in one scan after each start. The store's metadata
  * would be quicker to read, but a damaged log can lose it and keep the rows.
  */
-import { compareBytes } from '../../../../base/byte-order.js'
+import { compareBytes } from '../../../../base/byte-order.ts'
 import {
   CorruptRowError,
   countEntryBytes,
@@ -17,10 +17,10 @@ import {
   type Entry,
   type Span,
   type Storage,
-} from '../../../../base/storage.js'
-import { murmur3Into } from '../../../../ring/murmur3.js'
-import { ALL_ROWS } from '../row.js'
-import { decodeVersionMillis, isPlainVersion } from '../version.js'
+} from '../../../../base/storage.ts'
+import { murmur3Into } from '../../../../ring/murmur3.ts'
+import { ALL_ROWS } from '../row.ts'
+import { decodeVersionMillis, isPlainVersion } from '../version.ts'
 
 /** Far more than the rows that are written while one batch is in flight. */
 const BUCKETS = 32_768

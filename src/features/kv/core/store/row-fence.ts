@@ -10,9 +10,9 @@
  * `own` flag is false if the lock holder only rewrote an existing value under its token, and its
  * `free` flag is true once the holder has released the row by deleting it.
  */
-import { compareBytes } from '../../../../base/byte-order.js'
-import type { ConsistencyLevel } from '../../../../base/consistency-level.js'
-import { compareHlcTimes } from '../hybrid-clock.js'
+import { compareBytes } from '../../../../base/byte-order.ts'
+import type { ConsistencyLevel } from '../../../../base/consistency-level.ts'
+import { compareHlcTimes } from '../hybrid-clock.ts'
 import {
   hasGuardOrToken,
   decodeRowVersion,
@@ -22,7 +22,7 @@ import {
   type RowGuard,
   type RowTimestamp,
   type Version,
-} from '../version.js'
+} from '../version.ts'
 
 /** The placeholder version of a row that has only a presented token. It is older than any write. */
 const NEVER_WRITTEN: Version = {

@@ -1,8 +1,8 @@
 /** Detects a disk that is too slow for the timeout of requests, or that hangs. */
-import type { Millis } from '../../../../base/machine.js'
-import { DEFAULT_ROW_TIMEOUT_MS } from '../../../../base/row-timeout.js'
-import { StopSignal, type WorkerClock } from '../../../../base/timers.js'
-import type { VersionedStore } from './versioned-store.js'
+import type { Millis } from '../../../../base/machine.ts'
+import { DEFAULT_ROW_TIMEOUT_MS } from '../../../../base/row-timeout.ts'
+import { StopSignal, type WorkerClock } from '../../../../base/timers.ts'
+import type { VersionedStore } from './versioned-store.ts'
 
 /** A store is stalled once a batch has taken this long. A custom engine has as long for a call. */
 export const STALL_TIMEOUT_MS: Millis = 10_000

@@ -2,15 +2,15 @@
  * Reads the stored versions that incoming rows are compared with, by point lookups or by one scan,
  * within a bound on memory.
  */
-import { at } from '../../../../base/assert.js'
-import { compareBytes } from '../../../../base/byte-order.js'
+import { at } from '../../../../base/assert.ts'
+import { compareBytes } from '../../../../base/byte-order.ts'
 import {
   CorruptRowError,
   StorageError,
   successorKey,
   type Entry,
   type Storage,
-} from '../../../../base/storage.js'
+} from '../../../../base/storage.ts'
 
 /**
  * Bounds memory: each stored value may be as large as `MAX_STORAGE_VALUE_BYTES`, even if the

@@ -1,14 +1,14 @@
 /** Loads a store's repair watermarks, and keeps the copy in memory equal to the one on disk. */
-import { assertDefined } from '../../../../base/assert.js'
+import { assertDefined } from '../../../../base/assert.ts'
 import {
   CorruptRowError,
   NO_OP_CHANGE,
   type Entry,
   type Storage,
-} from '../../../../base/storage.js'
-import { MAX_HLC_TIME } from '../hybrid-clock.js'
-import { TIMESTAMP_BOUND_KEY, type LatestTimestampTracker } from './latest-timestamp.js'
-import { WATERMARK_KEYS_SPAN, WatermarkMap, type RepairWatermarks } from './repair-watermarks.js'
+} from '../../../../base/storage.ts'
+import { MAX_HLC_TIME } from '../hybrid-clock.ts'
+import { TIMESTAMP_BOUND_KEY, type LatestTimestampTracker } from './latest-timestamp.ts'
+import { WATERMARK_KEYS_SPAN, WatermarkMap, type RepairWatermarks } from './repair-watermarks.ts'
 
 export class StoredWatermarks {
   /**

@@ -13,8 +13,8 @@
  * watermarks. A token that was only presented for an unfenced row does not affect the version's
  * time: the version is judged without it, and the token is kept.
  */
-import { compareBytes } from '../../../../base/byte-order.js'
-import type { Millis } from '../../../../base/machine.js'
+import { compareBytes } from '../../../../base/byte-order.ts'
+import type { Millis } from '../../../../base/machine.ts'
 import {
   getPresentedToken,
   getTokenToRecord,
@@ -23,7 +23,7 @@ import {
   findRejectingFence,
   getFenceToCheck,
   withPresentedToken,
-} from './row-fence.js'
+} from './row-fence.ts'
 import {
   compareVersions,
   isPlainVersion,
@@ -32,8 +32,8 @@ import {
   isUnderLock,
   decodeRowVersion,
   type FenceToken,
-} from '../version.js'
-import type { RepairWatermarks } from './repair-watermarks.js'
+} from '../version.ts'
+import type { RepairWatermarks } from './repair-watermarks.ts'
 
 /**
  * The source of an incoming version: `client` for a new write, `copy` for a version from another

@@ -3,9 +3,9 @@
  * the hash of their keys, and each bucket is summarized in 64 bits. Only the rows of buckets whose
  * summaries differ need to be sent.
  */
-import { scramble } from '../../../../base/random.js'
-import type { Entry } from '../../../../base/storage.js'
-import { hashKey } from '../../../../ring/token.js'
+import { scramble } from '../../../../base/random.ts'
+import type { Entry } from '../../../../base/storage.ts'
+import { hashKey } from '../../../../ring/token.ts'
 
 export const BUCKET_HASH_BYTES = 8
 /** Keeps the hashes below 1 % of a full batch. */

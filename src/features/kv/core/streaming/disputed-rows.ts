@@ -4,19 +4,19 @@
  * these rows. Following a single source would copy the fault of its disk to every new replica, and
  * those would then outvote the good disks.
  */
-import { at } from '../../../../base/assert.js'
-import { successorKey, type Entry, type Span } from '../../../../base/storage.js'
-import type { HostId } from '../../../../gossip/identity.js'
+import { at } from '../../../../base/assert.ts'
+import { successorKey, type Entry, type Span } from '../../../../base/storage.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
 import {
   findWatermarks,
   type RepairWatermarks,
   type WatermarkSpan,
-} from '../store/repair-watermarks.js'
-import { mergeVersions } from '../store/row-fence.js'
-import { judgeRow, type RowEvidence, type RowVerdict } from '../store/row-verdict.js'
-import type { Removal, VersionedStore } from '../store/versioned-store.js'
-import { getPurgeRemainder, getWatermarkTime } from '../store/write-rules.js'
-import { isTombstoneVersion } from '../version.js'
+} from '../store/repair-watermarks.ts'
+import { mergeVersions } from '../store/row-fence.ts'
+import { judgeRow, type RowEvidence, type RowVerdict } from '../store/row-verdict.ts'
+import type { Removal, VersionedStore } from '../store/versioned-store.ts'
+import { getPurgeRemainder, getWatermarkTime } from '../store/write-rules.ts'
+import { isTombstoneVersion } from '../version.ts'
 
 /** What one old replica stores for some keys. */
 export interface ReplicaRows {

@@ -7,12 +7,12 @@
  * A prefill only saves traffic, and may be incomplete or outdated. The range counts as streamed
  * once it has been compared with the old replicas, exactly as without a prefill.
  */
-import type { Millis } from '../../../../base/machine.js'
-import type { Rpc } from '../../../../base/rpc.js'
-import type { WorkerClock } from '../../../../base/timers.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import type { StreamingView } from '../cluster-view.js'
-import { PrefillStatus, PrefillQuery } from './streaming-codec.js'
+import type { Millis } from '../../../../base/machine.ts'
+import type { Rpc } from '../../../../base/rpc.ts'
+import type { WorkerClock } from '../../../../base/timers.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import type { StreamingView } from '../cluster-view.ts'
+import { PrefillStatus, PrefillQuery } from './streaming-codec.ts'
 
 export const PREFILL_STATUS_METHOD = 'prefill/status'
 /** After a peer has reported that it lacks a span, it is not asked about any span for this long. */

@@ -5,37 +5,37 @@
  * a write acknowledged at ONE. Cleanup stops as soon as the epoch changes, because the range may be
  * moving back.
  */
-import { assertDefined } from '../../../../base/assert.js'
-import { compareBytes } from '../../../../base/byte-order.js'
-import { findFirstKey } from '../corrupt-row-scan.js'
-import { digestEntries, isSameDigest } from '../digester.js'
-import { NO_WATERMARKS } from '../store/repair-watermarks.js'
-import type { VersionedStore } from '../store/versioned-store.js'
-import { ALL_ROWS, decodeRowKeyspace, getKeyspaceSpan, getRangeSpans } from '../row.js'
-import type { Rpc } from '../../../../base/rpc.js'
-import { spanAfter, countEntryBytes } from '../../../../base/storage.js'
-import type { Digest, Entry, Span } from '../../../../base/storage.js'
+import { assertDefined } from '../../../../base/assert.ts'
+import { compareBytes } from '../../../../base/byte-order.ts'
+import { findFirstKey } from '../corrupt-row-scan.ts'
+import { digestEntries, isSameDigest } from '../digester.ts'
+import { NO_WATERMARKS } from '../store/repair-watermarks.ts'
+import type { VersionedStore } from '../store/versioned-store.ts'
+import { ALL_ROWS, decodeRowKeyspace, getKeyspaceSpan, getRangeSpans } from '../row.ts'
+import type { Rpc } from '../../../../base/rpc.ts'
+import { spanAfter, countEntryBytes } from '../../../../base/storage.ts'
+import type { Digest, Entry, Span } from '../../../../base/storage.ts'
 import {
   mergeIntoArcs,
   type ObsoleteArc,
   type ObsoleteRange,
   type RingEvent,
-} from '../../../../cluster/ring-event.js'
-import type { HostId } from '../../../../gossip/identity.js'
+} from '../../../../cluster/ring-event.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
 import {
   SPAN_DIGEST_METHOD,
   HANDOVER_METHOD,
   type StreamingSourceDeps,
-} from './streaming-source.js'
+} from './streaming-source.ts'
 import {
   AddressedRequest,
   DigestRequest,
   HandoverRequest,
   encodeRowBatch,
   SpanDigest,
-} from './streaming-codec.js'
-import { SpaceReclaimer, type SpaceReclaimerDeps } from './space-reclaimer.js'
-import { StopSignal } from '../../../../base/timers.js'
+} from './streaming-codec.ts'
+import { SpaceReclaimer, type SpaceReclaimerDeps } from './space-reclaimer.ts'
+import { StopSignal } from '../../../../base/timers.ts'
 
 /** Delay before a retry after an owner was unreachable or the store failed. */
 const RETRY_DELAY_MS = 5000

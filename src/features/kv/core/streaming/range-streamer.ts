@@ -4,25 +4,25 @@
  * here. A few ranges are streamed at a time, each by a `RangeTransfer`. `streaming-source.ts` is the
  * source side.
  */
-import type { Millis } from '../../../../base/machine.js'
-import { unknownMethodError, type Service } from '../../../../base/rpc.js'
-import { StopSignal } from '../../../../base/timers.js'
-import type { StreamProgress } from '../../../../cluster/changes/wire/streaming-metadata.js'
+import type { Millis } from '../../../../base/machine.ts'
+import { unknownMethodError, type Service } from '../../../../base/rpc.ts'
+import { StopSignal } from '../../../../base/timers.ts'
+import type { StreamProgress } from '../../../../cluster/changes/wire/streaming-metadata.ts'
 import {
   getTaskKey,
   type RangeStreamTask,
   type PendingStream,
-} from '../../../../cluster/ring-event.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import { AdaptiveRateLimiter } from '../rate-limiter.js'
-import { PREFILL_STATUS_METHOD, PrefillPeers } from './prefill-peers.js'
+} from '../../../../cluster/ring-event.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import { AdaptiveRateLimiter } from '../rate-limiter.ts'
+import { PREFILL_STATUS_METHOD, PrefillPeers } from './prefill-peers.ts'
 import {
   ANY_PREFILL_SOURCE,
   RangeTransfer,
   type SharedTransferDeps,
   type SlotPool,
-} from './range-transfer.js'
-import { PrefillQuery, PrefillStatus } from './streaming-codec.js'
+} from './range-transfer.ts'
+import { PrefillQuery, PrefillStatus } from './streaming-codec.ts'
 
 export interface RangeStreamerSettings {
   /** The total inbound limit in bytes per second; 0 for no limit. */

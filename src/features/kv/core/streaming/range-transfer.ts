@@ -6,23 +6,23 @@
  * (`prefill-peers.ts`). After an error, the transfer reports what it is waiting for and is retried.
  * `span-transfer.ts` streams one span of the range from one source.
  */
-import { errorMessage } from '../../../../base/error-details.js'
-import type { Address, Millis } from '../../../../base/machine.js'
-import { RpcError } from '../../../../base/rpc.js'
-import { CorruptRowError, StorageError, type Entry, type Span } from '../../../../base/storage.js'
-import type { StopSignal, WorkerClock } from '../../../../base/timers.js'
-import type { StreamStallCause } from '../../../../cluster/changes/wire/streaming-metadata.js'
-import type { RangeStreamTask } from '../../../../cluster/ring-event.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import { formatRange, rangeFraction, type Range } from '../../../../ring/range.js'
-import { MIN_TOKEN, fractionBetween } from '../../../../ring/token.js'
-import type { StreamingView } from '../cluster-view.js'
-import type { AdaptiveRateLimiter } from '../rate-limiter.js'
-import { getRangeSpans, decodeRowToken } from '../row.js'
-import type { WatermarkSpan } from '../store/repair-watermarks.js'
-import { settleDisputedRows, UndecidedRowError, type ReplicaRows } from './disputed-rows.js'
-import { PREFILL_POLL_INTERVAL_MS, type PrefillPeers } from './prefill-peers.js'
-import { SourceSelector, type PendingSource, type StreamSource } from './source-selection.js'
+import { errorMessage } from '../../../../base/error-details.ts'
+import type { Address, Millis } from '../../../../base/machine.ts'
+import { RpcError } from '../../../../base/rpc.ts'
+import { CorruptRowError, StorageError, type Entry, type Span } from '../../../../base/storage.ts'
+import type { StopSignal, WorkerClock } from '../../../../base/timers.ts'
+import type { StreamStallCause } from '../../../../cluster/changes/wire/streaming-metadata.ts'
+import type { RangeStreamTask } from '../../../../cluster/ring-event.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import { formatRange, rangeFraction, type Range } from '../../../../ring/range.ts'
+import { MIN_TOKEN, fractionBetween } from '../../../../ring/token.ts'
+import type { StreamingView } from '../cluster-view.ts'
+import type { AdaptiveRateLimiter } from '../rate-limiter.ts'
+import { getRangeSpans, decodeRowToken } from '../row.ts'
+import type { WatermarkSpan } from '../store/repair-watermarks.ts'
+import { settleDisputedRows, UndecidedRowError, type ReplicaRows } from './disputed-rows.ts'
+import { PREFILL_POLL_INTERVAL_MS, type PrefillPeers } from './prefill-peers.ts'
+import { SourceSelector, type PendingSource, type StreamSource } from './source-selection.ts'
 import {
   createWatermarkAdoption,
   fetchWatermarks,
@@ -30,8 +30,8 @@ import {
   SpanReceiver,
   type SpanTransferDeps,
   type TransferDeps,
-} from './span-transfer.js'
-import type { SpanTransfer } from './streaming-journal.js'
+} from './span-transfer.ts'
+import type { SpanTransfer } from './streaming-journal.ts'
 
 /** The source timeout doubles after each expiry, up to this limit. */
 const MAX_SOURCE_TIMEOUT_MS = 240_000

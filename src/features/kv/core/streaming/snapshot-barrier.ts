@@ -20,11 +20,11 @@
  * to be the ones in use, so an attempt also fails if a node has a newer record. A write that is on
  * its way to the disk need not be awaited: whether or not the scan has it, its acknowledgement is held.
  */
-import type { Millis } from '../../../../base/machine.js'
-import { withTimeout, type ServiceClock } from '../../../../base/timers.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import { MAX_ACK_HOLD_MS } from '../requests/ack-gate.js'
-import type { BarrierRequest, BarrierResponse } from './streaming-codec.js'
+import type { Millis } from '../../../../base/machine.ts'
+import { withTimeout, type ServiceClock } from '../../../../base/timers.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import { MAX_ACK_HOLD_MS } from '../requests/ack-gate.ts'
+import type { BarrierRequest, BarrierResponse } from './streaming-codec.ts'
 
 /** How long a step that holds nothing waits for a node. Three of them outlast a pause of 5 s. */
 export const BARRIER_CALL_TIMEOUT_MS: Millis = 2500

@@ -1,15 +1,15 @@
 /** Decides which acknowledged writes a snapshot may miss because it cannot read some replicas. */
-import { getMovePlacements } from '../../../../cluster/plan/affected-ranges.js'
-import { getTokenRing } from '../../../../cluster/plan/layout.js'
-import type { ReplicaSet } from '../../../../cluster/plan/replica-plan.js'
-import type { RingRecord } from '../../../../cluster/record/record.js'
-import type { HostId } from '../../../../gossip/identity.js'
+import { getMovePlacements } from '../../../../cluster/plan/affected-ranges.ts'
+import { getTokenRing } from '../../../../cluster/plan/layout.ts'
+import type { ReplicaSet } from '../../../../cluster/plan/replica-plan.ts'
+import type { RingRecord } from '../../../../cluster/record/record.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
 import {
   forEachUnderReplicatedRange,
   getPlacement,
   type Placement,
-} from '../../../../ring/placement.js'
-import { getAckRequirements } from '../requests/consistency.js'
+} from '../../../../ring/placement.ts'
+import { getAckRequirements } from '../requests/consistency.ts'
 
 /** A write may be missing if the unreadable replicas alone could have acknowledged it. */
 export function hasCoverageGap(

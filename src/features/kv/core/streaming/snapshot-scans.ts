@@ -1,13 +1,13 @@
 /** A node's side of a snapshot: it takes part in the barrier, and streams the rows of its store. */
-import { partitionPoint } from '../../../../base/binary-search.js'
-import { compareBytes } from '../../../../base/byte-order.js'
-import type { Millis } from '../../../../base/machine.js'
+import { partitionPoint } from '../../../../base/binary-search.ts'
+import { compareBytes } from '../../../../base/byte-order.ts'
+import type { Millis } from '../../../../base/machine.ts'
 import {
   unknownMethodError,
   unknownStreamError,
   type Service,
   type StreamChunk,
-} from '../../../../base/rpc.js'
+} from '../../../../base/rpc.ts'
 import {
   CorruptRowError,
   countEntryBytes,
@@ -16,16 +16,16 @@ import {
   type PointInTimeScan,
   type Span,
   type Storage,
-} from '../../../../base/storage.js'
-import type { ServiceClock } from '../../../../base/timers.js'
-import type { ClusterView } from '../cluster-view.js'
-import { scanPastCorruptRows } from '../corrupt-row-scan.js'
-import { findSourceRejection } from '../local-state.js'
-import type { AdaptiveRateLimiter } from '../rate-limiter.js'
-import type { AckGate, EndHold } from '../requests/ack-gate.js'
-import { ALL_ROWS } from '../row.js'
-import type { WatermarkMap } from '../store/repair-watermarks.js'
-import type { RestoreRow, VersionedStore } from '../store/versioned-store.js'
+} from '../../../../base/storage.ts'
+import type { ServiceClock } from '../../../../base/timers.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import { scanPastCorruptRows } from '../corrupt-row-scan.ts'
+import { findSourceRejection } from '../local-state.ts'
+import type { AdaptiveRateLimiter } from '../rate-limiter.ts'
+import type { AckGate, EndHold } from '../requests/ack-gate.ts'
+import { ALL_ROWS } from '../row.ts'
+import type { WatermarkMap } from '../store/repair-watermarks.ts'
+import type { RestoreRow, VersionedStore } from '../store/versioned-store.ts'
 import {
   AddressedRequest,
   BarrierRequest,
@@ -36,7 +36,7 @@ import {
   type PurgedSpan,
   type SnapshotChunk,
   type SnapshotRequest,
-} from './streaming-codec.js'
+} from './streaming-codec.ts'
 
 export const SNAPSHOT_ROWS_METHOD = 'snapshot/rows'
 export const SNAPSHOT_BARRIER_METHOD = 'snapshot/barrier'

@@ -2,13 +2,13 @@
  * One node's input to the merge of a snapshot. Around the merge's current key, it tracks which rows
  * the node has, which of them are corrupt, and which missing rows the node knows to be deleted.
  */
-import { compareBytes } from '../../../../base/byte-order.js'
-import { partitionPoint } from '../../../../base/binary-search.js'
-import { isWritten } from '../store/row-fence.js'
-import type { RowEvidence } from '../store/row-verdict.js'
-import type { Entry } from '../../../../base/storage.js'
-import { isPlainVersion, decodeRowVersion } from '../version.js'
-import type { PurgedSpan, SnapshotChunk } from './streaming-codec.js'
+import { compareBytes } from '../../../../base/byte-order.ts'
+import { partitionPoint } from '../../../../base/binary-search.ts'
+import { isWritten } from '../store/row-fence.ts'
+import type { RowEvidence } from '../store/row-verdict.ts'
+import type { Entry } from '../../../../base/storage.ts'
+import { isPlainVersion, decodeRowVersion } from '../version.ts'
+import type { PurgedSpan, SnapshotChunk } from './streaming-codec.ts'
 
 export class SnapshotSource {
   private readonly chunks: AsyncIterable<SnapshotChunk>

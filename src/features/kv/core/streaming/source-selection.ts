@@ -1,8 +1,8 @@
 /** Chooses the replicas from which a range is streamed. */
-import type { Millis } from '../../../../base/machine.js'
-import type { RangeStreamTask, SourceQuorum } from '../../../../cluster/ring-event.js'
-import type { HostId } from '../../../../gossip/identity.js'
-import type { StreamingView } from '../cluster-view.js'
+import type { Millis } from '../../../../base/machine.ts'
+import type { RangeStreamTask, SourceQuorum } from '../../../../cluster/ring-event.ts'
+import type { HostId } from '../../../../gossip/identity.ts'
+import type { StreamingView } from '../cluster-view.ts'
 
 /**
  * The retry delay doubles after each failure. The maximum is low, so that a recovered source is

@@ -5,9 +5,9 @@
  * the tables around its range. So cleanup deletes first, and neighbouring spans then share a call. A
  * call cannot be cancelled, and a stop waits for it, so each is kept to a few seconds.
  */
-import { compareBytes } from '../../../../base/byte-order.js'
-import type { Span, Storage } from '../../../../base/storage.js'
-import type { StopSignal, WorkerClock } from '../../../../base/timers.js'
+import { compareBytes } from '../../../../base/byte-order.ts'
+import type { Span, Storage } from '../../../../base/storage.ts'
+import type { StopSignal, WorkerClock } from '../../../../base/timers.ts'
 
 const MIB = 1024 * 1024
 

@@ -4,12 +4,12 @@
  * digests batch by batch, and fetches the rows that differ. The second pass alone guarantees that
  * this node has all of the source's rows; the first only makes it fast.
  */
-import { at } from '../../../../base/assert.js'
-import type { Address, Millis } from '../../../../base/machine.js'
-import type { StreamChunk, Rpc } from '../../../../base/rpc.js'
-import { VERIFICATION_COST } from '../../../../ring/streaming-work.js'
-import { isSameDigest } from '../digester.js'
-import type { AdaptiveRateLimiter } from '../rate-limiter.js'
+import { at } from '../../../../base/assert.ts'
+import type { Address, Millis } from '../../../../base/machine.ts'
+import type { StreamChunk, Rpc } from '../../../../base/rpc.ts'
+import { VERIFICATION_COST } from '../../../../ring/streaming-work.ts'
+import { isSameDigest } from '../digester.ts'
+import type { AdaptiveRateLimiter } from '../rate-limiter.ts'
 import {
   spanAfter,
   CorruptRowError,
@@ -18,23 +18,23 @@ import {
   type Entry,
   type Span,
   type Storage,
-} from '../../../../base/storage.js'
+} from '../../../../base/storage.ts'
 import {
   findWatermarks,
   raiseWatermarksTo,
   type WatermarkSpan,
   type RepairWatermarks,
-} from '../store/repair-watermarks.js'
-import type { Removal, VersionedStore } from '../store/versioned-store.js'
-import { getPurgeRemainder, getWatermarkTime } from '../store/write-rules.js'
-import { isTombstoneVersion } from '../version.js'
-import type { ReplicaRows } from './disputed-rows.js'
+} from '../store/repair-watermarks.ts'
+import type { Removal, VersionedStore } from '../store/versioned-store.ts'
+import { getPurgeRemainder, getWatermarkTime } from '../store/write-rules.ts'
+import { isTombstoneVersion } from '../version.ts'
+import type { ReplicaRows } from './disputed-rows.ts'
 import {
   WATERMARKS_METHOD,
   STREAM_DIFFERENCES_METHOD,
   STREAM_DIGESTS_METHOD,
   STREAM_ROWS_METHOD,
-} from './streaming-source.js'
+} from './streaming-source.ts'
 import {
   AddressedRequest,
   decodeWatermarkSpans,
@@ -44,9 +44,9 @@ import {
   RowDifferences,
   DifferencesRequest,
   encodeKeepaliveRequest,
-} from './streaming-codec.js'
-import { BucketHashes, MAX_BUCKETS } from './bucket-hashes.js'
-import type { StreamingJournal, SpanTransfer } from './streaming-journal.js'
+} from './streaming-codec.ts'
+import { BucketHashes, MAX_BUCKETS } from './bucket-hashes.ts'
+import type { StreamingJournal, SpanTransfer } from './streaming-journal.ts'
 
 /**
  * Accounts for rows that are about to be stored.

@@ -1,7 +1,7 @@
 /** Wire formats for range streaming, row handover and snapshots. */
 import { concatBytes } from '@noble/hashes/utils.js'
-import { compareBytes } from '../../../../base/byte-order.js'
-import { Reader, Writer } from '../../../../base/bytes.js'
+import { compareBytes } from '../../../../base/byte-order.ts'
+import { Reader, Writer } from '../../../../base/bytes.ts'
 import {
   blob,
   checked,
@@ -17,13 +17,13 @@ import {
   u48,
   union,
   varint,
-} from '../../../../base/codec.js'
-import { RepairWatermarks, type WatermarkSpan } from '../store/repair-watermarks.js'
-import { BUCKET_HASH_BYTES, MAX_BUCKETS } from './bucket-hashes.js'
-import { isRowSized } from '../row.js'
-import { MAX_STORAGE_KEY_BYTES, MAX_STORAGE_VALUE_BYTES } from '../../../../base/storage.js'
-import type { Entry, Span } from '../../../../base/storage.js'
-import { defineWireFormat, type MessageOf } from '../wire-format.js'
+} from '../../../../base/codec.ts'
+import { RepairWatermarks, type WatermarkSpan } from '../store/repair-watermarks.ts'
+import { BUCKET_HASH_BYTES, MAX_BUCKETS } from './bucket-hashes.ts'
+import { isRowSized } from '../row.ts'
+import { MAX_STORAGE_KEY_BYTES, MAX_STORAGE_VALUE_BYTES } from '../../../../base/storage.ts'
+import type { Entry, Span } from '../../../../base/storage.ts'
+import { defineWireFormat, type MessageOf } from '../wire-format.ts'
 
 const MAX_HOST_ID_BYTES = 64
 

@@ -10,9 +10,9 @@ import {
   text,
   union,
   type Infer,
-} from '../../../../base/codec.js'
-import { MAX_STORAGE_KEY_BYTES } from '../../../../base/storage.js'
-import type { Wal } from '../wal.js'
+} from '../../../../base/codec.ts'
+import { MAX_STORAGE_KEY_BYTES } from '../../../../base/storage.ts'
+import type { Wal } from '../wal.ts'
 
 /** Identifies the transfer of one span from one source. */
 export interface SpanTransfer {

@@ -4,24 +4,24 @@
  * serves a movement only once it has reached the movement's epoch, because from then on every write
  * that it acknowledges also goes to the new replica.
  */
-import { Digester, digestEntries, type Hash } from '../digester.js'
-import type { VersionedStore } from '../store/versioned-store.js'
+import { Digester, digestEntries, type Hash } from '../digester.ts'
+import type { VersionedStore } from '../store/versioned-store.ts'
 import {
   unknownMethodError,
   unknownStreamError,
   type StreamChunk,
   type Service,
-} from '../../../../base/rpc.js'
+} from '../../../../base/rpc.ts'
 import {
   spanAfter,
   CorruptRowError,
   countEntryBytes,
   type Entry,
   type Storage,
-} from '../../../../base/storage.js'
-import { VERIFICATION_COST } from '../../../../ring/streaming-work.js'
-import type { StreamingView, HandoverOrigin } from '../cluster-view.js'
-import { findSourceRejection, type LocalConditions } from '../local-state.js'
+} from '../../../../base/storage.ts'
+import { VERIFICATION_COST } from '../../../../ring/streaming-work.ts'
+import type { StreamingView, HandoverOrigin } from '../cluster-view.ts'
+import { findSourceRejection, type LocalConditions } from '../local-state.ts'
 import {
   encodeWatermarkSpans,
   SpanDigest,
@@ -34,9 +34,9 @@ import {
   StreamingRequest,
   decodeRowBatchOrThrow,
   hasLostRowsFlag,
-} from './streaming-codec.js'
-import { BUCKET_HASH_BYTES, BucketHashes } from './bucket-hashes.js'
-import type { AdaptiveRateLimiter } from '../rate-limiter.js'
+} from './streaming-codec.ts'
+import { BUCKET_HASH_BYTES, BucketHashes } from './bucket-hashes.ts'
+import type { AdaptiveRateLimiter } from '../rate-limiter.ts'
 
 /**
  * RPC method names. `STREAM_ROWS_METHOD` streams a span's rows, `STREAM_DIGESTS_METHOD` streams one

@@ -1,7 +1,7 @@
 /**
  * Records the archives of this folder with a built checkout of version 0.9.0:
  *
- *   node --import tsx test/features/kv/agent/hidden-rows/record.ts CHECKOUT
+ *   node test/features/kv/agent/hidden-rows/record.ts CHECKOUT
  *
  * It requests the compactions that LevelDB would run by itself in a larger store.
  */
@@ -9,11 +9,11 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import type { LevelDatabase } from '../../../../../src/agent/disk/level-binding.js'
-import { ALL_KEYS } from '../../../../../src/base/storage.js'
-import type * as entry from '../../../../../src/entry/storage.js'
-import { readTableBoundaries } from '../split-keys.js'
-import { FIXTURES, getArchivePath, KEY, NOISE, type Fixture } from './fixtures.js'
+import type { LevelDatabase } from '../../../../../src/agent/disk/level-binding.ts'
+import { ALL_KEYS } from '../../../../../src/base/storage.ts'
+import type * as entry from '../../../../../src/entry/storage.ts'
+import { readTableBoundaries } from '../split-keys.ts'
+import { FIXTURES, getArchivePath, KEY, NOISE, type Fixture } from './fixtures.ts'
 
 interface ReleasedFile {
   read(operation: (level: LevelDatabase) => Promise<void>): Promise<void>

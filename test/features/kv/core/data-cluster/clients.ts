@@ -1,17 +1,17 @@
 /** The clients of a `DataCluster`. They enter where the HTTP API does, and keep a history. */
-import type { ConsistencyLevel } from '../../../../../src/base/consistency-level.js'
-import type { Millis } from '../../../../../src/base/machine.js'
-import { assertDefined } from '../../../../../src/base/assert.js'
-import { encodeUtf8, readUtf8 } from '../../../../../src/base/utf8.js'
-import { MIN_HLC_TIME } from '../../../../../src/features/kv/core/hybrid-clock.js'
-import type { RowOperationOutcome } from '../../../../../src/features/kv/core/requests/coordinator.js'
-import type { KeyValue, PutResult } from '../../../../../src/features/kv/core/requests/key-value.js'
+import type { ConsistencyLevel } from '../../../../../src/base/consistency-level.ts'
+import type { Millis } from '../../../../../src/base/machine.ts'
+import { assertDefined } from '../../../../../src/base/assert.ts'
+import { encodeUtf8, readUtf8 } from '../../../../../src/base/utf8.ts'
+import { MIN_HLC_TIME } from '../../../../../src/features/kv/core/hybrid-clock.ts'
+import type { RowOperationOutcome } from '../../../../../src/features/kv/core/requests/coordinator.ts'
+import type { KeyValue, PutResult } from '../../../../../src/features/kv/core/requests/key-value.ts'
 import {
   decodeRowVersion,
   type Fence,
   type RowTimestamp,
-} from '../../../../../src/features/kv/core/version.js'
-import type { DataCluster } from './data-cluster.js'
+} from '../../../../../src/features/kv/core/version.ts'
+import type { DataCluster } from './data-cluster.ts'
 
 const TIMEOUT_MS: Millis = 400
 export const DEFAULT_KEY = 'row'

@@ -1,13 +1,13 @@
 /** The conditions under which a `DataCluster` runs: its message delays, disks and clocks. */
-import type { Millis } from '../../../../../src/base/machine.js'
-import { at } from '../../../../../src/base/assert.js'
-import { Random } from '../../../../../src/base/random.js'
-import type { Storage } from '../../../../../src/base/storage.js'
-import type { WorkerClock } from '../../../../../src/base/timers.js'
-import { MemoryStorage } from '../../../../../src/features/kv/core/memory-storage.js'
-import { RowStore } from '../../../../../simulations/swarm/ring/simulated-parts/row-store.js'
-import { SimulatedAgentStorage } from '../../../../../simulations/swarm/ring/simulated-parts/virtual-engine.js'
-import { VirtualStorage } from '../../../../../simulations/swarm/ring/simulated-parts/virtual-storage.js'
+import type { Millis } from '../../../../../src/base/machine.ts'
+import { at } from '../../../../../src/base/assert.ts'
+import { Random } from '../../../../../src/base/random.ts'
+import type { Storage } from '../../../../../src/base/storage.ts'
+import type { WorkerClock } from '../../../../../src/base/timers.ts'
+import { MemoryStorage } from '../../../../../src/features/kv/core/memory-storage.ts'
+import { RowStore } from '../../../../../simulations/swarm/ring/simulated-parts/row-store.ts'
+import { SimulatedAgentStorage } from '../../../../../simulations/swarm/ring/simulated-parts/virtual-engine.ts'
+import { VirtualStorage } from '../../../../../simulations/swarm/ring/simulated-parts/virtual-storage.ts'
 
 export const LOCAL_ROUND_TRIP_MS = 2
 export const REMOTE_ROUND_TRIP_MS = 100

@@ -2,22 +2,22 @@
  * The embedded stores of a ring's members in virtual time, without gossip or consensus. The test
  * supplies the ring records, whose first keyspace is `shop`. Nodes are identified by name.
  */
-import { assertDefined } from '../../../../../src/base/assert.js'
-import type { ConsistencyLevel } from '../../../../../src/base/consistency-level.js'
-import type { Millis } from '../../../../../src/base/machine.js'
-import { encodeUtf8 } from '../../../../../src/base/utf8.js'
-import type { EncodedRecord } from '../../../../../src/cluster/record/record-codec.js'
-import { getKeyspaceLabel } from '../../../../../src/cluster/record/record.js'
-import type { PutResult } from '../../../../../src/features/kv/core/requests/key-value.js'
-import { encodeRowKey } from '../../../../../src/features/kv/core/row.js'
-import { encodeRowVersion, type Version } from '../../../../../src/features/kv/core/version.js'
-import { hostIdFor } from '../../../../cluster/fixture.js'
-import { VirtualTime } from '../../../../harness/virtual-time.js'
-import { Clients, describeResult } from './clients.js'
-import { STEADY_CONDITIONS, type Conditions } from './conditions.js'
-import { DataNode } from './data-node.js'
-import { Gossip, START_TIME } from './gossip.js'
-import { Network } from './network.js'
+import { assertDefined } from '../../../../../src/base/assert.ts'
+import type { ConsistencyLevel } from '../../../../../src/base/consistency-level.ts'
+import type { Millis } from '../../../../../src/base/machine.ts'
+import { encodeUtf8 } from '../../../../../src/base/utf8.ts'
+import type { EncodedRecord } from '../../../../../src/cluster/record/record-codec.ts'
+import { getKeyspaceLabel } from '../../../../../src/cluster/record/record.ts'
+import type { PutResult } from '../../../../../src/features/kv/core/requests/key-value.ts'
+import { encodeRowKey } from '../../../../../src/features/kv/core/row.ts'
+import { encodeRowVersion, type Version } from '../../../../../src/features/kv/core/version.ts'
+import { hostIdFor } from '../../../../cluster/fixture.ts'
+import { VirtualTime } from '../../../../harness/virtual-time.ts'
+import { Clients, describeResult } from './clients.ts'
+import { STEADY_CONDITIONS, type Conditions } from './conditions.ts'
+import { DataNode } from './data-node.ts'
+import { Gossip, START_TIME } from './gossip.ts'
+import { Network } from './network.ts'
 
 const REQUEST_TIMEOUT_MS: Millis = 5000
 const HOUR_MS: Millis = 3_600_000

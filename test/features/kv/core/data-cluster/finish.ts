@@ -1,5 +1,5 @@
 import { expect } from '@jest/globals'
-import type { DataCluster } from './data-cluster.js'
+import type { DataCluster } from './data-cluster.ts'
 
 /** Advances virtual time until the work has ended. */
 export async function finish<T>(cluster: DataCluster, work: Promise<T>): Promise<T> {

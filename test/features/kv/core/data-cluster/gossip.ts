@@ -1,7 +1,7 @@
 /** What the nodes of a `DataCluster` know of each other. The test sets it, in place of gossip. */
-import type { Millis } from '../../../../../src/base/machine.js'
-import type { EncodedRecord } from '../../../../../src/cluster/record/record-codec.js'
-import { hostIdFor } from '../../../../cluster/fixture.js'
+import type { Millis } from '../../../../../src/base/machine.ts'
+import type { EncodedRecord } from '../../../../../src/cluster/record/record-codec.ts'
+import { hostIdFor } from '../../../../cluster/fixture.ts'
 
 /** The wall-clock time at the start of a test. */
 export const START_TIME: Millis = 1_800_000_000_000

@@ -1,11 +1,11 @@
 /** The layouts of a `DataCluster` that several test files use. */
-import type { Configuration } from '../../../../../src/agent/configuration/configuration.js'
-import { createFirstRecord } from '../../../../../src/cluster/plan/first-record.js'
-import type { EncodedRecord } from '../../../../../src/cluster/record/record-codec.js'
-import { networkTopologyStrategy } from '../../../../../src/ring/replication.js'
-import { applyChanges, bootstrapRing, createJoiningNode } from '../../../../cluster/fixture.js'
-import type { Conditions } from './conditions.js'
-import { DataCluster } from './data-cluster.js'
+import type { Configuration } from '../../../../../src/agent/configuration/configuration.ts'
+import { createFirstRecord } from '../../../../../src/cluster/plan/first-record.ts'
+import type { EncodedRecord } from '../../../../../src/cluster/record/record-codec.ts'
+import { networkTopologyStrategy } from '../../../../../src/ring/replication.ts'
+import { applyChanges, bootstrapRing, createJoiningNode } from '../../../../cluster/fixture.ts'
+import type { Conditions } from './conditions.ts'
+import { DataCluster } from './data-cluster.ts'
 
 /** Few, so that a movement has few ranges. */
 export const TOKENS_PER_NODE = 2

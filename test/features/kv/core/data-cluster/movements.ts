@@ -1,14 +1,14 @@
 /** Changes the ring of a `DataCluster` whose nodes run all row services, and streams its rows. */
-import { assertDefined } from '../../../../../src/base/assert.js'
-import type { Entry } from '../../../../../src/base/storage.js'
-import type { RingChange } from '../../../../../src/cluster/change-request.js'
-import { planStreamTasks } from '../../../../../src/cluster/changes/streaming/stream-tasks.js'
-import { getReplicaPlan, includesReplica } from '../../../../../src/cluster/plan/replica-plan.js'
-import { decodeRowLocation } from '../../../../../src/features/kv/core/row.js'
-import { networkTopologyStrategy } from '../../../../../src/ring/replication.js'
-import { applyChanges, createJoiningNode, hostIdFor } from '../../../../cluster/fixture.js'
-import type { DataCluster } from './data-cluster.js'
-import { TOKENS_PER_NODE, type CountByDatacenter } from './layouts.js'
+import { assertDefined } from '../../../../../src/base/assert.ts'
+import type { Entry } from '../../../../../src/base/storage.ts'
+import type { RingChange } from '../../../../../src/cluster/change-request.ts'
+import { planStreamTasks } from '../../../../../src/cluster/changes/streaming/stream-tasks.ts'
+import { getReplicaPlan, includesReplica } from '../../../../../src/cluster/plan/replica-plan.ts'
+import { decodeRowLocation } from '../../../../../src/features/kv/core/row.ts'
+import { networkTopologyStrategy } from '../../../../../src/ring/replication.ts'
+import { applyChanges, createJoiningNode, hostIdFor } from '../../../../cluster/fixture.ts'
+import type { DataCluster } from './data-cluster.ts'
+import { TOKENS_PER_NODE, type CountByDatacenter } from './layouts.ts'
 
 export function changeRing(cluster: DataCluster, ...changes: RingChange[]): void {
   cluster.setRecords(...cluster.records, applyChanges(cluster.ring, changes))

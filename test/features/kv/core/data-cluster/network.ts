@@ -1,11 +1,11 @@
 /** The network of a `DataCluster`. It delays, loses and logs calls. Addresses are node names. */
-import { assertDefined } from '../../../../../src/base/assert.js'
-import { errorMessage } from '../../../../../src/base/error-details.js'
-import type { Millis } from '../../../../../src/base/machine.js'
-import { RpcError, type Rpc, type Service } from '../../../../../src/base/rpc.js'
-import { withTimeout, type ServiceClock } from '../../../../../src/base/timers.js'
-import type { VirtualTime } from '../../../../harness/virtual-time.js'
-import type { Conditions } from './conditions.js'
+import { assertDefined } from '../../../../../src/base/assert.ts'
+import { errorMessage } from '../../../../../src/base/error-details.ts'
+import type { Millis } from '../../../../../src/base/machine.ts'
+import { RpcError, type Rpc, type Service } from '../../../../../src/base/rpc.ts'
+import { withTimeout, type ServiceClock } from '../../../../../src/base/timers.ts'
+import type { VirtualTime } from '../../../../harness/virtual-time.ts'
+import type { Conditions } from './conditions.ts'
 
 interface LoggedCall {
   readonly from: string
