@@ -25,7 +25,8 @@ const program = bundleScript('failover-instance')
 const addresses = [await freeAddress(), await freeAddress(), await freeAddress()]
 
 let leader:
-  { readonly index: number; readonly child: ChildProcess; readonly since: number } | undefined
+  | { readonly index: number; readonly child: ChildProcess; readonly since: number }
+  | undefined
 /** The requests that have ended since the last stop. */
 let requests: Extract<InstanceReport, { kind: 'request' }>[] = []
 

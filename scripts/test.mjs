@@ -49,7 +49,7 @@ const SLOW = {
   selection: SELECTIONS.slow,
   staticChecks: {
     lint: () => captureTool('oxlint', LINT_FLAGS),
-    format: checkFormat,
+    format: () => captureTool('oxfmt', ['--check']),
     'unused code': () => captureTool('knip', []),
   },
   // A test whose system package is missing skips itself. CI installs them all.
@@ -184,19 +184,4 @@ async function runStaticChecks(tier) {
     }
     totals[ok ? 'passed' : 'failed']++
   }
-}
-
-/**
- * Checks Prettier formatting. oxfmt takes a second instead of a minute and differs only on some
- * union types and the order of package.json, so Prettier rechecks only the files that oxfmt
- * reports.
- */
-async function checkFormat() {
-  const listed = await captureTool('oxfmt', ['--config=.prettierrc', '--list-different', '.'])
-  if (listed.ok || listed.stdout === '') return listed
-  return captureTool('prettier', [
-    '--check',
-    '--ignore-unknown',
-    ...listed.stdout.trim().split('\n'),
-  ])
 }

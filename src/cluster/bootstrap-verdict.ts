@@ -20,7 +20,7 @@ const diskRefuses = { disk: 'refuse', ephemeral: 'pass' } as const
 const diskExits = { disk: 'refuse', ephemeral: 'yield' } as const
 
 /** What each fact means for each of `INTENTS`. The first one that does not pass is the reason. */
-// prettier-ignore
+// oxfmt-ignore
 const RULES = {
   /** `replace` names a member, so a ring exists. */
   'replace':         ['pass',    'pass',    'refuse',    'pass',   'pass'],

@@ -4,7 +4,7 @@
  */
 import type { FeatureEntry } from '../agent/feature.ts'
 
-// prettier-ignore
+// oxfmt-ignore
 export const FEATURES: readonly FeatureEntry[] = [
   { name: 'security', enabledBy: ['encryption', 'keyring', 'tokensFile', 'apiCert', 'apiKey'], load: () => import('./security/index.ts'), hasCommands: true },
   { name: 'recording', enabledBy: ['record'], load: () => import('./recording/index.ts'), hasCommands: true },

@@ -27,7 +27,8 @@ interface ReceivedRead {
 
 /** The last write of a value register, unless that write is durable. */
 type UnpersistedWrite =
-  { readonly kind: 'in-flight'; readonly ballot: number } | { readonly kind: 'failed' }
+  | { readonly kind: 'in-flight'; readonly ballot: number }
+  | { readonly kind: 'failed' }
 
 export class ValueReads {
   private readonly registers: LockRegisters

@@ -95,7 +95,8 @@ export interface ClusterStatus {
   readonly nodes: readonly NodeStatus[]
   /** The application hosts that run. Absent if there are none. */
   readonly applicationHosts?:
-    readonly Pick<NodeStatus, 'hostId' | 'name' | 'tags' | 'build'>[] | undefined
+    | readonly Pick<NodeStatus, 'hostId' | 'name' | 'tags' | 'build'>[]
+    | undefined
   /** The replication that each node's `ownership` assumes. */
   readonly ownershipBasis?: OwnershipBasis | undefined
   /**

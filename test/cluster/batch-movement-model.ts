@@ -230,7 +230,7 @@ export class BatchModel {
       })
       return wait === undefined
     })
-  })
+  });
 
   /** A target may run its next stream under any record from its own up to the latest. */
   private *stream(state: State): Generator<State> {

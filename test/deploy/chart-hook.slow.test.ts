@@ -63,20 +63,17 @@ function runHook(running: { RUNNING_API: string; RUNNING_PODS: string }): Promis
   return waitForExit(spawn(process.execPath, args, { env }))
 }
 
-test.concurrent(
-  'without a reachable agent, the Helm hook allows an upgrade unless it removes pods',
-  async () => {
-    const [keeping, removing] = await Promise.all([
-      runHook({ RUNNING_API: unusedApi, RUNNING_PODS: 'it-r1-0' }),
-      runHook({ RUNNING_API: unusedApi, RUNNING_PODS: 'it-r1-0 it-r1-1' }),
-    ])
-    expect(keeping).toMatchObject({ code: 0 })
-    expect(removing).toMatchObject({
-      code: REJECTED,
-      err: expect.stringMatching(/it-r1-1: .* --no-hooks/),
-    })
-  },
-)
+test.concurrent('without a reachable agent, the Helm hook allows an upgrade unless it removes pods', async () => {
+  const [keeping, removing] = await Promise.all([
+    runHook({ RUNNING_API: unusedApi, RUNNING_PODS: 'it-r1-0' }),
+    runHook({ RUNNING_API: unusedApi, RUNNING_PODS: 'it-r1-0 it-r1-1' }),
+  ])
+  expect(keeping).toMatchObject({ code: 0 })
+  expect(removing).toMatchObject({
+    code: REJECTED,
+    err: expect.stringMatching(/it-r1-1: .* --no-hooks/),
+  })
+})
 
 test.concurrent('the Helm hook completes if a removal overtakes its decommission', async () => {
   const names = ['it-r1-0', 'it-r3-0', 'other-0', 'other-1']
@@ -97,37 +94,34 @@ test.concurrent('the Helm hook completes if a removal overtakes its decommission
   expect(await hook).toMatchObject({ code: 0, err: expect.stringContaining('removed') })
 })
 
-test.concurrent(
-  'the Helm hook decommissions no node while a departing one is down, and never one of another release',
-  async () => {
-    // The last node belongs to the release `it-west`, whose name has the same prefix.
-    const names = ['it-r1-0', 'it-r1-1', 'it-r2-0', 'it-west-r1-0']
-    const api = await startAgents(names)
-    const client = new Client({ agents: [api] })
-    const listMembers = async (liveness?: string): Promise<string[]> => {
-      const { epoch, nodes } = await client.status()
-      // Before the ring exists, every node counts as normal.
-      if (epoch === null) return []
-      return nodes
-        .filter((node) => node.state === 'normal' && node.liveness === (liveness ?? node.liveness))
-        .map(({ name }) => name)
-        .sort()
-    }
-    await until(async () => (await listMembers('up').catch(() => [])).length === names.length)
-    await killAgent('it-r2-0')
-    await until(async () => (await listMembers('down')).join() === 'it-r2-0')
-    // The pod it-r1-1 was added by `kubectl scale`, so the running release does not list it.
-    const running = { RUNNING_API: api, RUNNING_PODS: 'it-r1-0 it-r2-0' }
+test.concurrent('the Helm hook decommissions no node while a departing one is down, and never one of another release', async () => {
+  // The last node belongs to the release `it-west`, whose name has the same prefix.
+  const names = ['it-r1-0', 'it-r1-1', 'it-r2-0', 'it-west-r1-0']
+  const api = await startAgents(names)
+  const client = new Client({ agents: [api] })
+  const listMembers = async (liveness?: string): Promise<string[]> => {
+    const { epoch, nodes } = await client.status()
+    // Before the ring exists, every node counts as normal.
+    if (epoch === null) return []
+    return nodes
+      .filter((node) => node.state === 'normal' && node.liveness === (liveness ?? node.liveness))
+      .map(({ name }) => name)
+      .sort()
+  }
+  await until(async () => (await listMembers('up').catch(() => [])).length === names.length)
+  await killAgent('it-r2-0')
+  await until(async () => (await listMembers('down')).join() === 'it-r2-0')
+  // The pod it-r1-1 was added by `kubectl scale`, so the running release does not list it.
+  const running = { RUNNING_API: api, RUNNING_PODS: 'it-r1-0 it-r2-0' }
 
-    const advice = ['remove', 'it-r2-0', '--wait']
-    expect(await runHook(running)).toMatchObject({
-      code: REJECTED,
-      err: expect.stringContaining(`murmur ${advice.join(' ')}`),
-    })
-    expect(await listMembers()).toEqual(names)
+  const advice = ['remove', 'it-r2-0', '--wait']
+  expect(await runHook(running)).toMatchObject({
+    code: REJECTED,
+    err: expect.stringContaining(`murmur ${advice.join(' ')}`),
+  })
+  expect(await listMembers()).toEqual(names)
 
-    expect(await cluster.murmur(...advice, '--api', api)).toMatchObject({ code: 0 })
-    expect(await runHook(running)).toMatchObject({ code: 0 })
-    expect(await listMembers()).toEqual(['it-r1-0', 'it-west-r1-0'])
-  },
-)
+  expect(await cluster.murmur(...advice, '--api', api)).toMatchObject({ code: 0 })
+  expect(await runHook(running)).toMatchObject({ code: 0 })
+  expect(await listMembers()).toEqual(['it-r1-0', 'it-west-r1-0'])
+})

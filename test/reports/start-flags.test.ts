@@ -11,7 +11,7 @@ import type { GossipView, MemberView } from '../../src/gossip/view.ts'
 /** @param modes the encryption mode of each member; the first member gives the advice */
 function formatStartFlags(cluster: string, host: string, ...modes: readonly string[]): string {
   const members = modes.map((mode, i) => {
-    const value = mode === 'off' ? [] : [{ key: ENCRYPTION_METADATA_KEY, value: Buffer.from(`${mode} 1:abcd`) }] // prettier-ignore
+    const value = mode === 'off' ? [] : [{ key: ENCRYPTION_METADATA_KEY, value: Buffer.from(`${mode} 1:abcd`) }] // oxfmt-ignore
     const facts = [...value, { key: 'keeps', value: Buffer.from('kv') }]
     const identity = { name: `n${i}`, hostId: `n${i}`, address: `${host}:700${i}`, self: i === 0 }
     return {

@@ -31,7 +31,13 @@ export type MeasureUnit =
  * - `ring change`: nodes join or leave a ring.
  */
 export type MeasuredEvent =
-  UpdateKind | 'formation' | 'verdict' | 'table change' | 'every step' | 'message' | 'ring change'
+  | UpdateKind
+  | 'formation'
+  | 'verdict'
+  | 'table change'
+  | 'every step'
+  | 'message'
+  | 'ring change'
 
 export interface Measure {
   readonly description: string

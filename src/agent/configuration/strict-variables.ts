@@ -3,7 +3,7 @@
  * any other is only a warning. Do not add a new setting: an unrelated variable that resembles it
  * would stop an agent at its upgrade.
  */
-// prettier-ignore
+// oxfmt-ignore
 export const STRICT_VARIABLES: readonly string[] = [
   'ADVERTISE', 'AGENT_API', 'API_CERT', 'API_HOSTS', 'API_KEY', 'API_OPEN', 'API_STREAMS',
   'BALLOT_TIMEOUT', 'BANDWIDTH', 'BIND', 'BUDDY', 'CLEANUP_DELAY', 'CLUSTER', 'CONFIG',

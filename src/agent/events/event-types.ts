@@ -6,7 +6,12 @@ export type LogLevel = 'error' | 'warn' | 'info' | 'debug'
 
 /** The value of an event detail: any JSON value. */
 export type Detail =
-  string | number | boolean | null | readonly Detail[] | { readonly [key: string]: Detail }
+  | string
+  | number
+  | boolean
+  | null
+  | readonly Detail[]
+  | { readonly [key: string]: Detail }
 
 /** An event as delivered to logs, the event stream and embedding applications. */
 export interface EmittedEvent {

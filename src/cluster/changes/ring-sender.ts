@@ -16,7 +16,8 @@ export class RingSender {
   private loopbackMessages: RingMessageBody[] = []
   /** The last message encoded in this step, reused for further recipients. */
   private lastEncoded:
-    { readonly body: RingMessageBody; readonly bytes: Uint8Array | undefined } | undefined
+    | { readonly body: RingMessageBody; readonly bytes: Uint8Array | undefined }
+    | undefined
 
   constructor(self: HostId, consensus: RingConsensus, peers: Peers) {
     this.self = self

@@ -106,7 +106,12 @@ export interface MemberDigestSection {
 
 /** Why input could not be decoded as a message. Each reason has a counter. */
 export type DecodeFailureReason =
-  'empty' | 'version' | 'kind' | 'truncated' | 'malformed' | 'oversized'
+  | 'empty'
+  | 'version'
+  | 'kind'
+  | 'truncated'
+  | 'malformed'
+  | 'oversized'
 
 export interface DecodeFailure {
   readonly kind: 'decode-failure'

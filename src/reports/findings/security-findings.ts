@@ -46,7 +46,12 @@ export interface KeyMismatch {
   readonly sender?: 'member' | 'application-host' | 'unknown' | undefined
   /** 'unspecified' if the agent that reported it sent only text. */
   readonly problem:
-    'unknown-key' | 'different-key' | 'lacks-key' | 'unencrypted' | 'only-encrypted' | 'unspecified'
+    | 'unknown-key'
+    | 'different-key'
+    | 'lacks-key'
+    | 'unencrypted'
+    | 'only-encrypted'
+    | 'unspecified'
   readonly keyId?: number
 }
 

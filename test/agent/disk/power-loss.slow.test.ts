@@ -78,7 +78,7 @@ testWithLoopMount('acknowledged writes survive a power failure on all agents', a
     const clients = NAMES.flatMap((name) =>
       Array.from({ length: CLIENTS_PER_AGENT }, (_, i) => write(`${name}-${i}`, name)),
     )
-    await until(() => acknowledged.size === NAMES.length * CLIENTS_PER_AGENT * 5, 'several versions of each row') // prettier-ignore
+    await until(() => acknowledged.size === NAMES.length * CLIENTS_PER_AGENT * 5, 'several versions of each row') // oxfmt-ignore
     const hasPreallocatedLog = (name: string): boolean => {
       const rows = join(cluster.folder, '.murmur', name, 'data/rows')
       const logs = readdirSync(rows).filter((file) => file.endsWith('.log'))

@@ -90,7 +90,7 @@ test('large writes in one tick are split into several batches, in order', async 
     await database.finish(true)
   }
   await store.flush()
-  expect(database.batches.map((_, i) => database.keys(i))).toEqual([['0', '1'], ['2'], ['3'], ['4', '5']]) // prettier-ignore
+  expect(database.batches.map((_, i) => database.keys(i))).toEqual([['0', '1'], ['2'], ['3'], ['4', '5']]) // oxfmt-ignore
   expect(results.map(([writeId, ok]) => [writeId, ok])).toEqual(sizes.map((_, i) => [i, true]))
 })
 

@@ -91,8 +91,7 @@ testIf(isInstalled('go'), 'Go api registers a service and holds a quiet watch', 
 )
 
 test.concurrent('npm consul registers a service and holds a quiet watch', () =>
-  expectLifeCycle(process.execPath, [`${CLIENTS}/lifecycle.mjs`]),
-)
+  expectLifeCycle(process.execPath, [`${CLIENTS}/lifecycle.mjs`]))
 
 testIf(
   isInstalled('python3'),

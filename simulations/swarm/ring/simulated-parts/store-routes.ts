@@ -45,7 +45,8 @@ export class SimulatedStoreRoutes implements StoreApi {
   private readonly supervisor: StoreSupervisor
   /** This node's repair segments. Cached, because they are needed after each comparison. */
   private segmentCache:
-    { readonly record: RingRecord; readonly segments: readonly RepairSegment[] } | undefined
+    | { readonly record: RingRecord; readonly segments: readonly RepairSegment[] }
+    | undefined
 
   constructor(deps: StoreRoutesDeps) {
     const { assembly, plane, random, rows } = deps

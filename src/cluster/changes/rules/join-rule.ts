@@ -81,7 +81,8 @@ export class JoinRule {
    * value of `replaces`.
    */
   private takeover:
-    { readonly move: string; readonly joiner: HostId; readonly replaces: string } | undefined
+    | { readonly move: string; readonly joiner: HostId; readonly replaces: string }
+    | undefined
   /**
    * The member that this node identified as its own former instance when it last chose how to join.
    */

@@ -13,7 +13,8 @@ export class EphemeralMemberStore {
    * otherwise run on every gossip update.
    */
   private lastInputs:
-    { readonly members: RingRecord['members']; readonly revision: number } | undefined
+    | { readonly members: RingRecord['members']; readonly revision: number }
+    | undefined
 
   constructor(deps: RingDeps) {
     this.deps = deps

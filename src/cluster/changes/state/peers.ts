@@ -141,7 +141,8 @@ export class Peers {
   readonly summaries = new ProgressSummaries()
   /** Cache for `listAbsentMembers`: the members of the last queried record that may be absent. */
   private absenceCache:
-    { readonly record: RingRecord; readonly maybeAbsent: Set<HostId> } | undefined
+    | { readonly record: RingRecord; readonly maybeAbsent: Set<HostId> }
+    | undefined
   private readonly highWaterMarks: HighWaterMarkObserver
   /**
    * The record's ephemeral members. Tracked separately, because gossip loses the metadata of dead

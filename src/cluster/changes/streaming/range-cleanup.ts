@@ -71,7 +71,8 @@ export class RangeCleanup {
   private droppable: CleanupPermission | undefined
   /** The ranges that were listed last. Most records leave them unchanged. */
   private lastListing:
-    { readonly record: RingRecord; readonly spares: readonly ObsoleteRange[] } | undefined
+    | { readonly record: RingRecord; readonly spares: readonly ObsoleteRange[] }
+    | undefined
   /** Describes what blocks the cleanup, other than its new owners and the grace period. */
   private obstacle: string | null = null
   /** The labels of dropped keyspaces, oldest first. A cleanup may wait longer than the history lasts. */

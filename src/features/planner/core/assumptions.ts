@@ -15,7 +15,11 @@ type PlainCode =
   | 'exchanges.together'
   | 'streaming.verified'
 type NodesCode =
-  'nodes.joining' | 'nodes.changing' | 'nodes.down' | 'nodes.suspected' | 'owns.differs'
+  | 'nodes.joining'
+  | 'nodes.changing'
+  | 'nodes.down'
+  | 'nodes.suspected'
+  | 'owns.differs'
 
 /** The codes and fields appear in the JSON of `murmur plan`. */
 export type Assumption =

@@ -43,7 +43,8 @@ export interface EffectFingerprint {
 /** The step threw, which stopped the machine and its agent. */
 export type StepFailure = Readonly<{ kind: 'failed'; why: string }>
 export type StepOutcome =
-  Readonly<{ kind: 'effects'; fingerprints: readonly EffectFingerprint[] }> | StepFailure
+  | Readonly<{ kind: 'effects'; fingerprints: readonly EffectFingerprint[] }>
+  | StepFailure
 
 export interface Trace {
   readonly now: Millis

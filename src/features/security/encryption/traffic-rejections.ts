@@ -10,7 +10,9 @@ import type { TunnelFault } from './tunnels.ts'
 import type { Scope, Timer } from '../../../agent/system/scope.ts'
 
 export type TrafficRejectionReason =
-  DatagramFault | 'plain' | `tunnel.${TunnelFault | 'plain' | 'denied'}`
+  | DatagramFault
+  | 'plain'
+  | `tunnel.${TunnelFault | 'plain' | 'denied'}`
 
 /** The log text for each reason. */
 export const REJECTION_DESCRIPTIONS: Readonly<Record<TrafficRejectionReason, string>> = {

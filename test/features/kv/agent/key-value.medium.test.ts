@@ -297,7 +297,7 @@ describe('reading and writing rows', () => {
   })
 
   test('a batch returns a separate result for each row', async () => {
-    const put = JSON.stringify({ put: [['a', '1'], ['b', '2'], ['x'.repeat(40_000), '3']] }) // prettier-ignore
+    const put = JSON.stringify({ put: [['a', '1'], ['b', '2'], ['x'.repeat(40_000), '3']] }) // oxfmt-ignore
     const writeResult = await readBody(serveBatch(getService('n1'), createQuery(), put, limits))
     expect(writeResult).toMatchObject({
       results: [{ key: 'a' }, { key: 'b' }, { error: { code: 'kv.too-long' } }],

@@ -164,7 +164,8 @@ export type PutResult =
   | { readonly kind: 'busy' }
 
 export type GetResult =
-  { readonly kind: 'ended'; readonly outcome: RowOperationOutcome } | { readonly kind: 'busy' }
+  | { readonly kind: 'ended'; readonly outcome: RowOperationOutcome }
+  | { readonly kind: 'busy' }
 
 /** One replica's response to a direct read of a row. */
 export interface ReplicaReadResult {

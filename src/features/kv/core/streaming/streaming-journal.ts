@@ -25,7 +25,8 @@ export interface SpanTransfer {
 
 /** How far a span has been transferred: up to a key, or completely. */
 export type TransferProgress =
-  { readonly kind: 'checkpoint'; readonly key: Uint8Array } | { readonly kind: 'complete' }
+  | { readonly kind: 'checkpoint'; readonly key: Uint8Array }
+  | { readonly kind: 'complete' }
 
 /** A longer log is compacted to the last record of each transfer. */
 const MAX_JOURNAL_RECORDS = 10_000
