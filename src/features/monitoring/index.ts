@@ -18,10 +18,10 @@ export interface MonitoringFacade {
    */
   metrics(): Promise<string>
   /**
-   * Adds the same metrics to a prom-client registry.
+   * Adds the same metrics to a registry of `@prometheus-io/client` or `prom-client`.
    *
    * @example
-   *   import { register } from 'prom-client'
+   *   import { register } from '@prometheus-io/client'
    *   await agent.registerMetrics(register)
    */
   registerMetrics(registry: MetricRegistry): Promise<void>

@@ -3,6 +3,7 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Registry as SuccessorRegistry } from '@prometheus-io/client'
 import { Gauge, Registry, type OpenMetricsContentType } from 'prom-client'
 import {
   configurationOf,
@@ -139,6 +140,9 @@ test('metrics report held locks and owned shards, also without an API', async ()
   await agent.lock('another')
   expect(await registry.metrics()).toContain('murmur_locks_held 5\n')
   await expect(agent.registerMetrics(registry)).rejects.toThrow('has the metrics of an agent')
+  const successor = new SuccessorRegistry()
+  await agent.registerMetrics(successor)
+  expect(await successor.metrics()).toContain('murmur_locks_held 5\n')
   const openMetricsRegistry = new Registry<OpenMetricsContentType>()
   openMetricsRegistry.setContentType(Registry.OPENMETRICS_CONTENT_TYPE)
   await agent.registerMetrics(openMetricsRegistry)
