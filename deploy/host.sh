@@ -12,7 +12,8 @@ fail() {
   log "$*" >&2
   exit 1
 }
-node -e 'process.exitCode = parseInt(process.versions.node) >= 26 ? 0 : 1' 2>/dev/null || fail 'Node 26 or later is required'
+node -e 'const [major, minor] = process.versions.node.split(".").map(Number)
+process.exitCode = major > 26 || (major === 26 && minor >= 15) ? 0 : 1' 2>/dev/null || fail 'Node 26.15 or later is required'
 command -v systemctl >/dev/null || fail 'systemd is required'
 
 home=/opt/murmur/$release

@@ -50,7 +50,7 @@ if [ ! -e {LOADER} ]; then
   [ "$(uname -m)" = {redhat} ] ||
     fail "This build is for {redhat}, but this host is $(uname -m). Install the build for this architecture instead."
   node=$(command -v node) ||
-    fail 'The bundled Node needs glibc, which this host does not have. Install Node 26 or later from your distribution and run the command again.'
+    fail 'The bundled Node needs glibc, which this host does not have. Install Node 26.15 or later from your distribution and run the command again.'
 fi
 exec "$node" "$home/dist/murmur.js" "$@"
 """

@@ -17,10 +17,16 @@ export const manifest =
  * @returns {string | null} an error message, or null if the version is supported
  */
 export function checkNodeVersion(version) {
-  const wanted = Number(manifest.engines.node.replace('>=', ''))
-  return Number.parseInt(version) >= wanted
+  const wanted = manifest.engines.node.replace('>=', '')
+  return toNumber(version) >= toNumber(wanted)
     ? null
     : `Murmuration needs Node ${wanted} or newer, and this is Node ${version}: install a newer one, or a release of Murmuration that brings its own.`
+}
+
+/** @param {string} version */
+function toNumber(version) {
+  const [major = 0, minor = 0] = version.split('.').map((part) => Number.parseInt(part))
+  return major * 1000 + minor
 }
 
 const problem = checkNodeVersion(process.versions.node)

@@ -21,7 +21,7 @@ export type { Profile } from '../gossip/settings.ts'
  * listeners that are added right away receive a `join` event for every other member.
  *
  * @throws {MembershipError} if an option is invalid, the address cannot be bound, or the runtime
- *   cannot encrypt
+ *   is too old or cannot encrypt
  *
  * @example
  *   await using cluster = await createMembership({ bind: '0.0.0.0:7946', seeds, key })

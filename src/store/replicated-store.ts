@@ -1,4 +1,5 @@
 /** A replicated store on the ring, made from the builder's storage and transport. */
+import { describeOldNode, OLD_NODE_CODE } from '../base/node-version.ts'
 import { DEFAULT_API } from '../client/address.ts'
 import { runChecksIfAsked } from './builder-checks.ts'
 import { FollowedAgent } from './followed-agent.ts'
@@ -42,8 +43,13 @@ export class ReplicatedStore implements StoreKeyspace {
   private readonly storeNode: StoreNode
   private readonly defaultKeyspace: StoreKeyspace
 
-  /** @throws {TypeError} if the agent's address is invalid */
+  /**
+   * @throws {TypeError} if the agent's address is invalid
+   * @throws {Error} with the code `runtime.unsupported`, if Node.js is too old
+   */
   constructor(options: ReplicatedStoreOptions) {
+    const oldNode = describeOldNode(process.versions)
+    if (oldNode !== undefined) throw Object.assign(new Error(oldNode), { code: OLD_NODE_CODE })
     this.options = options
     this.agent = new FollowedAgent(options.agent ?? DEFAULT_API, options.token)
     this.storeNode = new StoreNode(options, this.agent, systemRuntime)

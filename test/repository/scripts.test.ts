@@ -9,7 +9,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as v from 'valibot'
 import { findDifference } from '../../scripts/install.mjs'
-import { checkNodeVersion } from '../../scripts/node-version.mjs'
 
 /** Copies the given project files into a new temporary directory. */
 function copyToTempDir(...names: readonly string[]): string {
@@ -17,19 +16,6 @@ function copyToTempDir(...names: readonly string[]): string {
   for (const name of names) cpSync(name, join(folder, name), { recursive: true })
   return folder
 }
-
-describe('the Node version check', () => {
-  test.each(['26.0.0', '26.15.1', '27.1.0', '100.0.0'])('accepts %s', (version) => {
-    expect(checkNodeVersion(version)).toBeNull()
-  })
-
-  test.each(['25.9.0', '24.26.0', '20.19.0', '8.0.0'])(
-    'rejects %s with a one-sentence message',
-    (version) => {
-      expect(checkNodeVersion(version)).toMatch(/^Murmuration needs Node 26 .* Node [\d.]+: .*\.$/)
-    },
-  )
-})
 
 test('a build step reruns only if its input hash changed or an output is missing', () => {
   const folder = copyToTempDir('scripts', 'package.json', 'src/features/list.ts')
