@@ -89,8 +89,7 @@ async function measureStart(): Promise<number> {
   const times: number[] = []
   for (let i = 0; i < STARTS; i++) {
     const flags = listFlags(`alone${i}`, await freePort())
-    // With any `NODE_OPTIONS`, an agent uses no code cache.
-    const env = { ...process.env, NODE_OPTIONS: '--no-deprecation' }
+    const env = { ...process.env, NODE_DISABLE_COMPILE_CACHE: '1' }
     const agent = spawn(process.execPath, ['dist/murmur.js', 'agent', ...flags], { env })
     let log = ''
     const isReady = new Promise<void>((resolve, reject) => {

@@ -5,8 +5,6 @@ FROM node:26-bookworm-slim AS build
 WORKDIR /checkout
 COPY . .
 RUN deploy/pack.sh /murmur
-# The agent's user cannot write the code cache. Without it, the agent only starts more slowly.
-RUN timeout -s KILL 60 node /murmur/dist/murmur-warm-up.js >/dev/null || true
 
 # The final image has Node but not npm.
 FROM debian:bookworm-slim

@@ -3,12 +3,10 @@
  * inputs have not changed.
  */
 import './node-version.mjs'
-import { isAscii } from 'node:buffer'
-import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { basename, join, relative, resolve, sep } from 'node:path'
-import { agentOptions, agentScriptOptions, launcherOptions, commandsOptions } from './bundle.mjs'
+import { agentOptions, launcherOptions, commandsOptions } from './bundle.mjs'
 import { readCommit } from './commit.mjs'
 import { dist, listFiles, writeAtomically } from './files.mjs'
 import { install } from './install.mjs'
@@ -31,8 +29,6 @@ const BUILD_INPUTS = [
 ]
 const LOCK_WATCHER = 'src/features/locks/cli/watcher.ts'
 const HOUR_MS = 3_600_000
-/** The warm-up gives up earlier by itself, unless its process is stuck. */
-const WARM_UP_TIMEOUT_MS = 60_000
 
 /**
  * @param {{ library: boolean }} parts whether to build the library; the CLI is always built
@@ -74,12 +70,7 @@ async function buildBundle() {
     'swarm-worker': 'simulations/command/swarm/worker.ts',
     'simulation-worker': 'simulations/command/runner/worker.ts',
   }
-  const bundles = [
-    launcherOptions(),
-    commandsOptions(threads),
-    agentOptions(),
-    agentScriptOptions(),
-  ]
+  const bundles = [launcherOptions(), commandsOptions(threads), agentOptions()]
   const built = await Promise.all([
     buildPages(),
     ...bundles.map((options) => esbuild.build({ ...options, metafile: true })),
@@ -87,13 +78,6 @@ async function buildBundle() {
   if (built === null) return false
   const [pages, ...results] = built
   const files = results.flatMap((result) => result.outputFiles)
-  // V8 keeps the source of the agent's script, at two bytes per character unless all of it is ASCII.
-  if (files.some(({ path, contents }) => path.endsWith('.cjs') && !isAscii(contents))) {
-    console.error(
-      "The agent's script is not ASCII. Escape the character: esbuild does not do so in regular expressions.",
-    )
-    return false
-  }
   const main = join(dist, 'murmur.js')
   // Write the chunks before the entry point, each atomically, so that a CLI started meanwhile is
   // complete.
@@ -105,12 +89,6 @@ async function buildBundle() {
   writeAtomically(join(dist, 'runbook.html'), pages.runbook)
   writeAtomically(join(dist, 'LICENSES.txt'), renderLicences(built.map(({ metafile }) => metafile)))
   removeStaleChunks(new Set(files.map((file) => file.path)))
-  // If this fails, for example without a network, agents only start more slowly.
-  spawnSync(process.execPath, [join(dist, 'murmur-warm-up.js')], {
-    stdio: 'ignore',
-    timeout: WARM_UP_TIMEOUT_MS,
-    killSignal: 'SIGKILL',
-  })
   return true
 }
 

@@ -72,8 +72,6 @@ with zipfile.ZipFile(target, "w", zipfile.ZIP_DEFLATED) as wheel:
     # pip installs these in the environment's share/murmuration.
     for path in ("deploy/murmur.service", "examples/agent.yaml"):
         copy(path, f"murmuration_cluster-{version}.data/data/share/murmuration")
-    # An agent replaces this empty code cache. pip uninstalls only the files that a wheel has.
-    add(f"{package}/dist/.murmur-agent.cjs.cache", b"")
     add(f"{package}/__init__.py", MAIN.encode())
     add(f"{info}/METADATA", METADATA.encode())
     add(f"{info}/WHEEL", WHEEL.encode())

@@ -1,7 +1,6 @@
 /**
- * Entry point for `murmur agent` without the other commands. It is bundled into a few files with
- * everything an agent needs to start, because each additional file costs a millisecond or more at
- * startup.
+ * Entry point for `murmur agent` without the other commands. It is bundled into a few files,
+ * because each additional one costs a millisecond or more at startup.
  */
 import { addAgentCommand } from './agent-command.ts'
 import { startAgent } from './agent-start.ts'
@@ -17,10 +16,9 @@ const FORCED_EXIT_DELAY_MS = 10_000
 
 /**
  * @param args the command-line arguments after the executable name
- * @param onStarted is called once the agent has started
  * @returns the exit code
  */
-export function runAgentCommand(args: readonly string[], onStarted?: () => void): Promise<number> {
+export function runAgentCommand(args: readonly string[]): Promise<number> {
   const context = createProcessContext()
   // After a requested stop, the `--program` may finish its work. Work that was cut short would be
   // mistaken for complete.
@@ -28,7 +26,7 @@ export function runAgentCommand(args: readonly string[], onStarted?: () => void)
   return runToExitCode(() => {
     const program = createBaseProgram(context)
     addAgentCommand(program, context, async (commandLine) => {
-      letApplicationFinish = await startAgent(commandLine, context, onStarted)
+      letApplicationFinish = await startAgent(commandLine, context)
     })
     return program.parseAsync(args, { from: 'user' })
   }, context).finally(() => {

@@ -2,11 +2,11 @@
  * Implements `murmur agent`: validates the flags, environment and configuration file, then runs the
  * agent.
  */
-import { runAgentProcess } from '../compose/agent-process.ts'
 import { loadConfiguration } from '../agent/configuration/configuration.ts'
 import { readBoundedFile } from '../agent/configuration/configuration-file.ts'
 import { renderErrorForOrigins } from '../agent/configuration/origins.ts'
 import { redactSecrets } from '../base/secrets.ts'
+import { useCompileCache } from './compile-cache.ts'
 import { CommandFailure, usageError } from './failure.ts'
 import type { CommandContext } from './command-context.ts'
 
@@ -18,14 +18,12 @@ export interface AgentCommandLine {
 /**
  * Runs an agent until it stops.
  *
- * @param onStarted is called once the agent has started
  * @returns whether the agent had a `--program`, which may still be running
  * @throws {CommandFailure} if a setting is invalid or the agent failed
  */
 export async function startAgent(
   commandLine: AgentCommandLine,
   context: CommandContext,
-  onStarted?: () => void,
 ): Promise<boolean> {
   const { check, json, strict, ...flags } = commandLine.flags
   if (json === true && check !== true)
@@ -58,7 +56,10 @@ export async function startAgent(
   }
   // LevelDB sets no mode for its files: with this umask only this user can read them.
   process.umask(0o077)
-  const exitCode = await runAgentProcess(configuration, process, { warnings, misread }, onStarted)
+  // Most of the code is loaded only now, because the settings say whether a cache may be written.
+  if (!configuration.ephemeral) await useCompileCache()
+  const { runAgentProcess } = await import('../compose/agent-process.ts')
+  const exitCode = await runAgentProcess(configuration, process, { warnings, misread })
   // The agent has already logged the cause, so the failure needs no message.
   if (exitCode !== 0) throw new CommandFailure('', exitCode)
   return configuration.program !== ''

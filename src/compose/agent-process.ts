@@ -70,16 +70,11 @@ type LoadDiagnostics = Partial<
   Pick<Extract<ConfigurationResult, { kind: 'settled' }>, 'warnings' | 'misread'>
 >
 
-/**
- * Runs an agent until it stops, and returns the exit code. Operator errors are logged, not thrown.
- *
- * @param onStarted is called once the agent has started, before its program runs
- */
+/** Runs an agent until it stops, and returns the exit code. Operator errors are logged, not thrown. */
 export async function runAgentProcess(
   configuration: Configuration,
   host: ProcessHost = process,
   { warnings = [], misread = {} }: LoadDiagnostics = {},
-  onStarted?: () => void,
 ): Promise<number> {
   const { program } = configuration
   host.on(FILE_SIZE_SIGNAL, ignoreSignal)
@@ -102,7 +97,6 @@ export async function runAgentProcess(
       return started
     }
     const agent = await start(configuration)
-    onStarted?.()
     if ((host.env['NOTIFY_SOCKET'] ?? '') !== '')
       scope.spawn(() =>
         notifySystemd(scope, agent, host.env, (level, text) => log.say(level, text)),

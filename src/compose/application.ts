@@ -5,7 +5,6 @@ import { msg, setting } from '../base/message.ts'
 import { errorMessage } from '../base/error-details.ts'
 import { AdvisedError } from '../agent/advised-error.ts'
 import { OperatorError } from '../agent/failure.ts'
-import { importModule } from '../agent/system/import-module.ts'
 import type { Agent } from './agent.ts'
 
 /** The default export of the application module. */
@@ -82,7 +81,7 @@ function isAgentError(error: unknown): boolean {
 }
 
 async function importObject(url: string): Promise<{ readonly default?: unknown }> {
-  const module = await importModule(url)
+  const module: unknown = await import(url)
   return typeof module === 'object' && module !== null ? module : {}
 }
 

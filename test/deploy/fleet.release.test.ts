@@ -65,14 +65,10 @@ async function createFleet(): Promise<void> {
   for (const folder of ['deploy', 'fleet']) mkdirSync(join(base, folder))
   for (const file of ['fleet.sh', 'host.sh', 'package.sh', 'murmur.service'])
     copyFileSync(`deploy/${file}`, join(base, 'deploy', file))
-  // The agents have another path of Node, so they would replace the code cache of all other tests.
-  const copyCommand =
-    'mkdir dist; cp -R "$0"/dist/*.* "$0/dist/chunks" dist; cp "$0/package.json" .; ln -s "$0/node_modules"'
-  execFileSync('sh', ['-ec', copyCommand, checkout], { cwd: base })
-  // Links to that copy instead of packing it. The file `build` makes each release distinct.
+  // Links to the build instead of packing it. The file `build` makes each release distinct.
   writeScript(
     'deploy/pack.sh',
-    `mkdir -p "$1"; ln -s "\${DIST:-${base}/dist}" "$1"; echo "$BUILD" >"$1/build"`,
+    `mkdir -p "$1"; ln -s "\${DIST:-${checkout}/dist}" "$1"; echo "$BUILD" >"$1/build"`,
   )
   HOSTS.forEach(createHost)
   writeScript(

@@ -30,7 +30,7 @@ test.each([
   expect({ status, hasWarning: stderr.length > 0 }).toEqual({ status: 0, hasWarning })
 })
 
-test('an upgrade restarts the agent before the warm-up, and succeeds if that is killed', () => {
+test('an upgrade restarts the agent', () => {
   const PATH = mkdtempSync(join(folder, 'bin-'))
   const calls = join(PATH, 'calls')
   const marker = join(PATH, 'marker')
@@ -39,7 +39,6 @@ test('an upgrade restarts the agent before the warm-up, and succeeds if that is 
     id: 'true',
     rm: 'true',
     systemctl: `echo "$1" >>${calls}`,
-    timeout: `echo warm-up >>${calls}; exit 137`,
   }
   for (const [name, script] of Object.entries(commands))
     writeFileSync(join(PATH, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 })
@@ -49,7 +48,7 @@ test('an upgrade restarts the agent before the warm-up, and succeeds if that is 
   expect(spawnSync('/bin/sh', ['-c', script, 'postinst', 'start'], { env: { PATH } }).status).toBe(
     0,
   )
-  expect(readFileSync(calls, 'utf8')).toBe('daemon-reload\nstart\nwarm-up\n')
+  expect(readFileSync(calls, 'utf8')).toBe('daemon-reload\nstart\n')
 })
 
 test('an installation creates the settings, and a later one keeps them', () => {

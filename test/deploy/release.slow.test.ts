@@ -8,7 +8,6 @@ import { createHash } from 'node:crypto'
 import {
   chmodSync,
   cpSync,
-  existsSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -19,7 +18,6 @@ import { symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
-import { CachedScript } from '../../src/cli/code-cache/cached-script.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-files-'))
 const outputDir = join(folder, 'artifacts')
@@ -161,21 +159,4 @@ testWithPython('the Linux wheel uses the bundled Node and has no dependencies', 
   )
   const metadata = readFileSync(join(site, 'murmuration_cluster-1.2.3.dist-info/METADATA'), 'utf8')
   expect(metadata).not.toContain('Requires-Dist')
-})
-
-testWithPython('pip uninstalls the code cache that an agent has written', () => {
-  const wheel = join(outputDir, 'murmuration_cluster-1.2.3-py3-none-manylinux_2_28_x86_64.whl')
-  const python = join(folder, 'venv/bin/python')
-  const pip = (...args: readonly string[]): Buffer =>
-    execFileSync('python3', ['-m', 'pip', '--python', python, '--quiet', ...args])
-  execFileSync('python3', ['-m', 'venv', '--without-pip', join(folder, 'venv')])
-  pip('install', '--no-index', '--no-deps', wheel)
-  const findPackages = ['-c', 'import site; print(site.getsitepackages()[0], end="")']
-  const installed = join(String(execFileSync(python, findPackages)), 'murmuration_cluster')
-  writeFileSync(join(installed, 'dist/murmur-agent.cjs'), '1')
-  const script = CachedScript.open(join(installed, 'dist/murmur-agent.cjs'), () => true)
-  expect(script?.saveCache()).toBe(true)
-  rmSync(join(installed, 'dist/murmur-agent.cjs'))
-  pip('uninstall', '--yes', 'murmuration-cluster')
-  expect(existsSync(installed)).toBe(false)
 })

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { agentOptions, bundleOptions, gossipEntryOptions } from '../../scripts/bundle.mjs'
 import { readCommit } from '../../scripts/commit.mjs'
 import { manifest } from '../../scripts/node-version.mjs'
+import { ensureBuilt } from '../harness/built.ts'
 import { TEST_TIMEOUT_MS } from '../harness/until.ts'
 
 const program = `
@@ -27,7 +28,8 @@ function runNode(...args: readonly string[]): SpawnSyncReturns<string> {
 describe('the bundle', () => {
   let folder = ''
 
-  beforeAll(() => {
+  beforeAll(async () => {
+    await ensureBuilt()
     // Created under node_modules so that packages resolve as they do from dist/.
     folder = mkdtempSync(join('node_modules', '.bundle-'))
     writeFileSync(join(folder, 'program.ts'), program)
@@ -48,7 +50,10 @@ describe('the bundle', () => {
 
   test('starts an agent with the API routes, and without an import of a built-in module', async () => {
     const { metafile } = await build({ ...agentOptions(), metafile: true })
-    const staticImports = new Set(['dist/murmur-agent.js'])
+    const processChunk = Object.keys(metafile.outputs).filter(
+      (file) => 'src/compose/agent-process.ts' in (metafile.outputs[file]?.inputs ?? {}),
+    )
+    const staticImports = new Set(['dist/murmur-agent.js', ...processChunk])
     for (const file of staticImports)
       for (const { path, kind } of metafile.outputs[file]?.imports ?? [])
         if (kind === 'import-statement') staticImports.add(path)

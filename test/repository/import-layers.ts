@@ -149,7 +149,7 @@ const sublayers: Readonly<Record<string, readonly string[]>> = {
     ...['system', 'events', 'keys', 'configuration', 'disk', 'net', 'health'],
     ...['joining', 'api', 'process', 'runtime'],
   ],
-  'src/cli': ['terminal', 'client', 'layout', 'queries', 'changes', 'code-cache'],
+  'src/cli': ['terminal', 'client', 'layout', 'queries', 'changes'],
   simulations: ['engine', 'protocols', 'checkers', 'scenarios', 'lessons', 'swarm', 'command'],
 }
 

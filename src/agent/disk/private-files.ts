@@ -17,9 +17,7 @@ const AGENT_ENTRIES = [
 ]
 /** The keyring has its own permission rules, and may be a link to a file that other users need. */
 const KEYRING = 'keyring'
-/** A starting agent has such a file in its home directory, which may also be its data directory. */
-export const START_MARKER_PREFIX = '.murmur-start-'
-/** The same holds for the directory with the loopback key. */
+/** An agent has this in its home directory, which may also be its data directory. */
 export const USER_DIRECTORY = '.murmur'
 
 /** The sticky and set-group-ID bits, which mark a directory as shared between users, like /tmp. */
@@ -59,9 +57,7 @@ async function isShared(directory: string): Promise<boolean> {
   )
     return true
   return (await readdir(directory)).some(
-    (name) =>
-      ![KEYRING, USER_DIRECTORY, ...AGENT_ENTRIES].includes(name) &&
-      !name.startsWith(START_MARKER_PREFIX),
+    (name) => ![KEYRING, USER_DIRECTORY, ...AGENT_ENTRIES].includes(name),
   )
 }
 

@@ -12,7 +12,6 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.ts'
-import { StartMarker } from '../../../src/cli/code-cache/start-marker.ts'
 import { LevelStorage } from '../../../src/features/kv/agent/level-storage.ts'
 import { RecordingFiles } from '../../../src/features/recording/agent/files.ts'
 import { MAGIC } from '../../../src/features/recording/agent/segment.ts'
@@ -39,7 +38,6 @@ test('data directories and recordings of released builds are made private at the
     await rows.close()
     for (const name of ['record', 'record.1']) writeFileSync(join(base, name), MAGIC)
     // In the Linux packages, the data directory is also the home directory.
-    expect(new StartMarker(dataDir, 'script').create(1)).toBe(true)
     mkdirSync(join(dataDir, '.murmur'), 0o700)
     chmodSync(dataDir, 0o755)
     expect(listNonPrivate(base).length).toBeGreaterThan(8)

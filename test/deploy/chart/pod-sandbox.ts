@@ -40,16 +40,12 @@ export function createPodNetwork(): void {
     ip address add ${GATEWAY}/24 dev pods; ip link set pods up`)
 }
 
-/**
- * Puts a built checkout and Node under `ROOT`, since a container hides /opt and /var/lib. The command
- * is copied, because its code cache is valid for one path of Node, and the pods would replace that of
- * all other tests.
- */
+/** Puts a built checkout and Node under `ROOT`, since a container hides /opt and /var/lib. */
 export function loadImage(image: string, checkout: string): void {
   runShell(
     `mkdir -p "$1/bin"; cd "$1"; cp "$2/package.json" .; touch bin/node; mount --bind "$3" bin/node
-    for each in deploy node_modules; do mkdir $each; mount --bind "$2/$each" $each; done
-    mkdir dist; cp -R "$2"/dist/*.* "$2/dist/chunks" dist; ln -s ../dist/murmur.js bin/murmur`,
+    for each in deploy dist node_modules; do mkdir $each; mount --bind "$2/$each" $each; done
+    ln -s ../dist/murmur.js bin/murmur`,
     getImagePath(image),
     checkout,
     process.execPath,

@@ -4,7 +4,6 @@ import { pathToFileURL } from 'node:url'
 import { errorMessage } from '../../../base/error-details.ts'
 import { OperatorError } from '../../../agent/failure.ts'
 import { parseEngineSocketPath } from '../../../agent/configuration/settings.ts'
-import { importModule } from '../../../agent/system/import-module.ts'
 import { SocketEngine } from './socket-engine.ts'
 import type { OpenEngine } from '../../../base/storage.ts'
 import type { NamedEngine } from './open-storage.ts'
@@ -23,7 +22,7 @@ export async function loadEngine(name: string): Promise<NamedEngine> {
 }
 
 async function importEngineModule(path: string): Promise<OpenEngine> {
-  const found = await importModule(pathToFileURL(resolve(path)).href).catch((error: unknown) => {
+  const found: unknown = await import(pathToFileURL(resolve(path)).href).catch((error: unknown) => {
     throw createLoadError(
       path,
       errorMessage(error),
