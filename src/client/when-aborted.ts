@@ -58,3 +58,22 @@ export function abortableSleep(millis: number, signal: AbortSignal | undefined):
     const unsubscribe = signal && onAbort(signal, end)
   })
 }
+
+/**
+ * Starts `work` unless the signal has aborted, and rejects with the signal's reason as soon as it
+ * does. That ends only the wait: the work goes on, and its outcome is discarded.
+ */
+export async function waitUnlessAborted<T>(
+  signal: AbortSignal | undefined,
+  work: () => Promise<T>,
+): Promise<T> {
+  if (signal === undefined) return work()
+  signal.throwIfAborted()
+  const aborted = Promise.withResolvers<never>()
+  const unsubscribe = onAbort(signal, () => aborted.reject(signal.reason))
+  try {
+    return await Promise.race([work(), aborted.promise])
+  } finally {
+    unsubscribe()
+  }
+}

@@ -81,20 +81,28 @@ test('errors name the voters that are down, and another instance can remove them
   })
 
   const emitWarning = jest.spyOn(process, 'emitWarning').mockReturnValue()
+  const waiting = new AbortController()
+  const aborted = first.remove(['n3'], { signal: waiting.signal }).catch((error: unknown) => error)
   const removal = first.remove(['n3'])
   await until(() => emitWarning.mock.calls.length > 0)
+  waiting.abort('enough')
+  expect(await aborted).toBe('enough')
   await start('n2', { seeds: [first.address] })
   await removal
   expect(first.ring().members.length).toBe(2)
 })
 
-test('a stop ends the wait of a decommission that the ring cannot decide', async () => {
+test('an abort or a stop ends the wait of a decommission that the ring cannot decide', async () => {
   const [first, ...others] = await formRing(2)
   await others[0]?.stop()
   await until(() => first.members().some(({ liveness }) => liveness === 'down'))
   const emitWarning = jest.spyOn(process, 'emitWarning').mockReturnValue()
+  const waiting = new AbortController()
+  const aborted = first.decommission({ signal: waiting.signal }).catch((error: unknown) => error)
   const outcome = first.decommission().catch((error: unknown) => error)
   await until(() => emitWarning.mock.calls.length > 0)
+  waiting.abort('enough')
+  expect(await aborted).toBe('enough')
   await first.stop()
   expect(await outcome).toMatchObject({ code: 'agent.stopped' })
 })

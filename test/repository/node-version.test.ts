@@ -15,7 +15,7 @@ afterEach(() => void setVersions(realVersions))
 /** Runs the script that `deploy/host.sh` passes to `node -e`. */
 function isAcceptedByHostScript(node: string): boolean {
   const [, script = ''] = /^node -e '([^']+)'/m.exec(readFileSync('deploy/host.sh', 'utf8')) ?? []
-  const process = { versions: { node }, exitCode: undefined }
+  const process = { versions: { node }, exitCode: NaN }
   runInNewContext(script, { process })
   return process.exitCode === 0
 }
@@ -46,5 +46,5 @@ test('an agent, a member and a store refuse an old Node before they read their o
   const refusal = { code: 'runtime.unsupported' }
   await expect(runAgent({ bind: 'invalid address' })).rejects.toMatchObject(refusal)
   await expect(createMembership({ bind: 'invalid address' })).rejects.toMatchObject(refusal)
-  expect(() => Reflect.construct(ReplicatedStore, [{}])).toThrow(expect.objectContaining(refusal))
+  expect(() => new ReplicatedStore({} as never)).toThrow(expect.objectContaining(refusal))
 })
