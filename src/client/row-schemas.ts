@@ -93,12 +93,9 @@ const missingAgents = described(
 )
 
 const usageFields = {
-  reads: described(
-    v.optional(v.number()),
-    'The reads among them. Absent, like `writes` and `bytes`, if an older agent counted requests.',
-  ),
-  writes: described(v.optional(v.number()), 'The writes and deletions among them.'),
-  bytes: described(v.optional(v.number()), 'The size of their keys and values.'),
+  reads: described(v.number(), 'The reads among them.'),
+  writes: described(v.number(), 'The writes and deletions among them.'),
+  bytes: described(v.number(), 'The size of their keys and values.'),
 }
 
 const topKeys = v.looseObject({

@@ -11,7 +11,7 @@ import { STORED_LEVELS, storeAtLevel } from './stored-rings.ts'
 
 const SPECS = ['n1@dc1/a', 'n2@dc1/b', 'n3@dc2/a', 'n4@dc2/b', 'n5@dc2/c']
 const ring = createFirstRecord(
-  SPECS.map((spec) => createJoiningNode(spec, 2, 14)),
+  SPECS.map((spec) => createJoiningNode(spec, 2, 15)),
   0,
 )
 
@@ -23,26 +23,26 @@ function recover(parent: EncodedRecord): EncodedRecord {
   return recovery.encoded
 }
 
-test.each(STORED_LEVELS)('the record after one of level %i has level 14, and no more', (level) => {
+test.each(STORED_LEVELS)('the record after one of level %i has level 15, and no more', (level) => {
   const { record } = storeAtLevel(ring, level)
   const members = record.members.map((member) => ({ ...member, features: MAX_FEATURE_LEVEL }))
   const raised = applyChanges({ ...ring, record: { ...record, members } }, [])
-  expect(raised.record.features).toBe(14)
+  expect(raised.record.features).toBe(15)
   expect(raised.record.locks?.voters).toHaveLength(5)
   expect(readReasons(raised.record)[0]?.reason).toEqual({
     code: 'level.raised',
     from: level,
-    to: 14,
+    to: 15,
   })
   expect(decodeRecord(raised.bytes.slice())?.record).toEqual(raised.record)
   expect(planChanges(raised, []).kind).toBe('nothing')
 })
 
-test('a member that has not reported since the rise keeps the ring from level 15', () => {
-  const raised = applyChanges(storeAtLevel(ring, 13), [])
-  expect(planOutcome(raised, { kind: 'upgrade', features: 15 }).reason).toMatchObject({
+test('a member that has not reported since the rise keeps the ring from level 16', () => {
+  const raised = applyChanges(storeAtLevel(ring, 14), [])
+  expect(planOutcome(raised, { kind: 'upgrade', features: 16 }).reason).toMatchObject({
     code: 'level.unsupported',
-    supported: 13,
+    supported: 14,
   })
 })
 
@@ -51,21 +51,21 @@ test.each(STORED_LEVELS)('a recovery keeps level %i, and the next record raises 
   expect(recovered.record.features).toBe(level)
   expect(decodeRecord(recovered.bytes.slice())?.record).toEqual(recovered.record)
   const { record } = applyChanges(recovered, [])
-  expect(record.features).toBe(14)
+  expect(record.features).toBe(15)
   expect(record.locks?.voters).toHaveLength(1)
 })
 
 // No ballot compares these records, so two digests would be two rings.
 test.each([
-  [13, '98b9ca456cc898d5e71685ebfc732ba9afb7c59dba784ea7070df380f75de853'],
   [14, '49a70591268da1098ec8085604fb0d42e50c5227d884720b9a93227883c775ba'],
-])('a recovery at level %i builds the record that 0.12.0 builds', (level, digest) => {
+  [15, 'bf3888b1e537a07a0d975fd41aff83a1ec65045905ada50880b6e37f1fb48d26'],
+])('a recovery at level %i builds the record that 0.13.0 builds', (level, digest) => {
   expect(recover(storeAtLevel(ring, level)).digest).toBe(digest)
 })
 
-test('nodes of both releases bootstrap the record that 0.12.0 builds', () => {
-  const nodes = SPECS.map((spec, i) => createJoiningNode(spec, 2, i < 2 ? 14 : 15))
+test('nodes of both releases bootstrap the record that 0.13.0 builds', () => {
+  const nodes = SPECS.map((spec, i) => createJoiningNode(spec, 2, i < 2 ? 15 : 16))
   expect(createFirstRecord(nodes, 0).digest).toBe(
-    'c4e0c031af87d9655196e19ece6d55ba8892462d50bcc0f5b2297037514195e7',
+    'b5e917a7a01c96075bc0bea06f2d071014b2ae688f2c4315c89b2df5f499464a',
   )
 })

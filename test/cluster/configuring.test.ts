@@ -172,51 +172,51 @@ test('a repeated request for a movement in progress is void and points to `murmu
 })
 
 const olderRing = createFirstRecord(
-  ['n1', 'n2', 'n3'].map((name) => createJoiningNode(name, 8, 14)),
+  ['n1', 'n2', 'n3'].map((name) => createJoiningNode(name, 8, 15)),
   0,
 )
 
 test('the feature level can only be raised to a level that every member supports', () => {
-  const upgrade = { kind: 'upgrade', features: 15 } as const
+  const upgrade = { kind: 'upgrade', features: 16 } as const
   expect(planOutcome(olderRing, upgrade)).toMatchObject({
     kind: 'refused',
-    reason: { code: 'level.unsupported', node: 'n1', supported: 14, requested: 15 },
+    reason: { code: 'level.unsupported', node: 'n1', supported: 15, requested: 16 },
     next: expect.stringContaining('n1'),
   })
-  expect(planOutcome(olderRing, { kind: 'upgrade', features: 14 })).toMatchObject({
+  expect(planOutcome(olderRing, { kind: 'upgrade', features: 15 })).toMatchObject({
     kind: 'void',
   })
   const { record } = olderRing
-  const members = record.members.map((member) => ({ ...member, features: 15 }))
+  const members = record.members.map((member) => ({ ...member, features: 16 }))
   const upgradable = { ...olderRing, record: { ...record, members } }
   const raised = applyChanges(upgradable, [upgrade])
-  expect(raised.record.features).toBe(15)
-  expect(planOutcome(raised, { kind: 'join', who: createJoiningNode('n4', 8, 14) })).toMatchObject({
+  expect(raised.record.features).toBe(16)
+  expect(planOutcome(raised, { kind: 'join', who: createJoiningNode('n4', 8, 15) })).toMatchObject({
     kind: 'refused',
-    reason: { code: 'level.node-too-old', node: 'n4', supported: 14, level: 15 },
+    reason: { code: 'level.node-too-old', node: 'n4', supported: 15, level: 16 },
   })
 })
 
 test('the feature level can be raised once every upgraded member has reported its supported level', () => {
-  const features = 15
+  const features = 16
   const upgraded = ['n1', 'n2', 'n3'].reduce(
     (record, name) =>
       applyChanges(record, [{ kind: 'understand', hostId: hostIdFor(name), features }]),
     olderRing,
   )
-  expect(upgraded.record.members.map((member) => member.features)).toEqual([15, 15, 15])
+  expect(upgraded.record.members.map((member) => member.features)).toEqual([16, 16, 16])
   expect(readReasons(upgraded.record)).toMatchObject([
-    { reason: { code: 'level.reported', node: 'n3', supported: 15 } },
+    { reason: { code: 'level.reported', node: 'n3', supported: 16 } },
   ])
   const raised = applyChanges(upgraded, [{ kind: 'upgrade', features }])
-  expect(raised.record.features).toBe(15)
-  const older = { kind: 'understand', hostId: hostIdFor('n2'), features: 14 } as const
+  expect(raised.record.features).toBe(16)
+  const older = { kind: 'understand', hostId: hostIdFor('n2'), features: 15 } as const
   expect(applyChanges(upgraded, [older]).record.members.map((each) => each.features)).toEqual([
-    15, 14, 15,
+    16, 15, 16,
   ])
   expect(planOutcome(raised, older)).toMatchObject({
     kind: 'refused',
-    reason: { code: 'level.node-too-old', node: 'n2', supported: 14, level: 15 },
+    reason: { code: 'level.node-too-old', node: 'n2', supported: 15, level: 16 },
   })
   expect(planOutcome(raised, { ...older, features })).toMatchObject({ kind: 'void' })
   expect(planOutcome(olderRing, { ...older, hostId: hostIdFor('n9') })).toMatchObject({

@@ -8,6 +8,7 @@ import { ECHO_METHOD } from '../../src/agent/health/link-monitor.ts'
 import { encodeJoinToken } from '../../src/agent/keys/join-token.ts'
 import { createKey } from '../../src/agent/keys/keyring.ts'
 import { encodeIdentityQuery } from '../../src/agent/net/identity-check.ts'
+import { KEY_MEASURES } from '../../src/base/key-sample-limits.ts'
 import { RESERVED_METADATA_KEYS } from '../../src/base/metadata-keys.ts'
 import { createChangeRequest, encodeChangeRequests } from '../../src/cluster/change-request.ts'
 import { createVoterRollback } from '../../src/cluster/changes/requests/cancel-requests.ts'
@@ -29,13 +30,18 @@ import { encodeStoreStatus } from '../../src/reports/store-metadata.ts'
 import { encodeVotes } from '../../src/reports/vote-metadata.ts'
 import * as channels from '../../src/features/channels/agent/channel-codec.ts'
 import { PING_METHOD } from '../../src/features/common/agent/rpc/rpc-frame.ts'
+import * as samples from '../../src/features/kv/agent/key-sampler.ts'
+import { LATENCY_METHOD, summaryCodec } from '../../src/features/kv/agent/latency.ts'
 import {
   CatchUpRequest,
   HINT_NOTICE_METHOD,
   HintNotice,
 } from '../../src/features/kv/core/repair/catch-up.ts'
 import * as hints from '../../src/features/kv/core/repair/hint-batch-codec.ts'
-import { encodeRepairResponse } from '../../src/features/kv/core/repair/repair-messages.ts'
+import {
+  encodeRepairRequest,
+  encodeRepairResponse,
+} from '../../src/features/kv/core/repair/repair-messages.ts'
 import { DigestReads } from '../../src/features/kv/core/requests/digest-reads.ts'
 import * as forwarding from '../../src/features/kv/core/requests/forwarding-codec.ts'
 import * as requests from '../../src/features/kv/core/requests/request-codec.ts'
@@ -78,6 +84,7 @@ const forwardedMethods = [
 const sharedWrite = { kind: 'write', entry: { key, value } } as const
 const otherWrite = { kind: 'write', entry: { key: value, value: key } } as const
 const streamingRequest = { source: hostA, move, epoch: 300, from: key, to: null }
+const usage = { requests: 300, reads: 200, writes: 100, bytes: 70_000 }
 const keyspaceSizes = new Map([[7, 4000]])
 const fullTable = encodeGossipMessage({
   body: { kind: 'gossip' },
@@ -132,6 +139,35 @@ const messages: Readonly<Record<string, Uint8Array | null | undefined>> = {
   ]),
   'catch-up request': CatchUpRequest.encode({ hostId: hostA, repairedUpTo: time }),
   'watermark reset': encodeRepairResponse({ kind: 'reset' }),
+  'request for watermarks': encodeRepairRequest({
+    ...{ epoch: 300, leader: hostA, to: hostB, sessionId: 7, keyspace: 'shop' },
+    ...{
+      range: { left: { hi: -7, lo: 1 }, right: { hi: 9, lo: 2 } },
+      writeBarrier: time - 1,
+      upTo: time,
+      purgeWatermark: time - 2,
+    },
+    operation: { kind: 'readWatermarks' },
+  }),
+  watermarks: encodeRepairResponse({
+    kind: 'watermarks',
+    spans: [{ from: key, to: null, watermarks: { writeBarrier: time, purgeWatermark: time - 1 } }],
+  }),
+  ...Object.fromEntries(
+    KEY_MEASURES.map((by) => [
+      `request for a sample by ${by}`,
+      encodeOrThrow(samples.sampleRequestCodec, { durationMs: 2000, by, keyspace: 'shop' }),
+    ]),
+  ),
+  'sample of keys': encodeOrThrow(samples.keySampleCodec, {
+    total: usage,
+    keys: [{ keyspace: 'shop', key, usage }],
+  }),
+  'recent latencies': encodeOrThrow(summaryCodec, {
+    reads: { requests: 300, medianMs: 0.5, p95Ms: 2, p99Ms: 40 },
+    writes: { requests: 0, medianMs: null, p95Ms: null, p99Ms: null },
+    failures: [['kv.timeout', 3]],
+  }),
   'differences request': streaming.DifferencesRequest.encode({
     bucketHashes: new Uint8Array(32).fill(9),
     request: value,
@@ -335,6 +371,7 @@ export const byteSamples: Readonly<Record<string, string>> = {
   'RPC methods of level 9': [stops.CONFIRM_METHOD, stops.PING_METHOD, HINT_NOTICE_METHOD].join(' '),
   'RPC methods of a snapshot': [SNAPSHOT_BARRIER_METHOD, SNAPSHOT_ROWS_METHOD].join(' '),
   'RPC methods that test a link': [ECHO_METHOD, PING_METHOD.toString()].join(' '),
+  'RPC methods that report requests': [samples.USAGE_METHOD, LATENCY_METHOD].join(' '),
   'incarnation of a forgotten member': String(FORGOTTEN_INCARNATION),
   'record size limit': String(MAX_RECORD_BYTES),
   ...Object.fromEntries(

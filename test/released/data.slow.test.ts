@@ -5,7 +5,6 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { gzipSync } from 'node:zlib'
 import { openStoppedNode } from '../../src/agent/disk/offline-recovery.ts'
 import { Client } from '../../src/client/client.ts'
 import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
@@ -30,6 +29,7 @@ const LEVEL_NAMES: Readonly<Record<number, string>> = {
   12: 'twelve',
   13: 'thirteen',
   14: 'fourteen',
+  15: 'fifteen',
 }
 /** The longest wait for replicas that the API accepts. */
 const READ_TIMEOUT_MS = 30_000
@@ -158,22 +158,6 @@ describe.each(RELEASES)('the data directories of $build', ({ build, level }) => 
     test('keep the changed weight', async () => {
       const { nodes } = await cluster.status('n1')
       expect(nodes).toContainEqual(expect.objectContaining({ name: 'n4', weight: 0.75 }))
-    })
-
-  if (build === LAST_RELEASE)
-    test("take a snapshot without its detector's values, which their level cannot hold", async () => {
-      const { clusterId } = await client.cluster()
-      const header = {
-        ...{ snapshot: 1, cluster: 'local', clusterId, at: '2026-03-01T08:32:12Z', epoch: 1 },
-        ...{ members: 3, away: [], keyspaces: [], config: { phiThreshold: '12' } },
-      }
-      const file = join(cluster.folder, 'tuned.snapshot')
-      writeFileSync(file, gzipSync(`${JSON.stringify(header)}\n{"rows":0}\n`))
-      const { code, err } = await cluster.runInProcess('snapshot', 'restore', file, '--api', 'n1')
-      expect({ code, err }).toEqual({
-        code: 0,
-        err: expect.stringContaining('murmur config set phiThreshold 12'),
-      })
     })
 
   test('upgrade to the current feature level and keep their rows', async () => {

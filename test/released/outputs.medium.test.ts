@@ -12,7 +12,7 @@ const NOT_REPLAYED = [
   // They need a cluster in another state.
   ...['join', 'replace', 'forget', 'datacenter remove', 'cancel', 'config upgrade'],
   // They take long, or need a file of the same build.
-  ...['contract', 'simulate paper', 'replay'],
+  ...['contract', 'simulate paper', 'simulate cluster', 'replay'],
 ]
 /** These resolve files from the process's directory, or start the built command's worker threads. */
 const NEEDS_OWN_PROCESS = /^(key|access|simulate swarm) /
@@ -44,7 +44,7 @@ test('a recorded command line covers every released --json and --csv, or is list
       )
       return isCovered ? [] : [command]
     })
-  expect(uncovered.toSorted()).toEqual(NOT_REPLAYED.toSorted())
+  expect(new Set(uncovered)).toEqual(new Set(NOT_REPLAYED))
 })
 
 test.each([

@@ -23,7 +23,7 @@ import { createAllAcks, hostIdFor, createJoiningNode } from '../cluster/fixture.
 import { toHex, type PlannerCall, type PlannerHistory, type PlannerStep } from './fixtures.ts'
 import { replayCall } from './planner-replay.ts'
 
-const HISTORIES = 64
+const HISTORIES = 65
 const STEPS_PER_HISTORY = 70
 const MAX_INPUT_BYTES = 65_536
 /** In thousandths. The first is out of range. */
@@ -396,6 +396,9 @@ const OPENINGS: Readonly<Record<number, readonly OpeningStep[]>> = {
     ...COMPLETION,
     { kind: 'endHolds', above: FLOOR, cutoff: FLOOR + 20 },
   ],
+  65: ['phiThreshold', 'phiAcceptablePause', 'slowMemberTimeout'].flatMap((name) =>
+    ['12', '12.0', '8', '30000', '-1', '', ''].map((value) => ({ kind: 'configure', name, value })),
+  ),
 }
 
 /** Nodes that acknowledge nothing, by seed: a replaced node and most of the other datacenter. */

@@ -129,6 +129,16 @@ const LEVEL_14_RECORDING = {
   bootstrapStep: 35,
   traceHash: '378797be326e2575',
 }
+const LEVEL_15_RECORDING = {
+  file: 'test/released/recording-fdc04e6d8.rec',
+  release: '0.13.0',
+  hostId: '5ec8f994-ca8c-4600-94bf-e35d2d5827a1',
+  began: '2027-01-09T11:10:58.405Z',
+  steps: 51,
+  receivedMessages: 20,
+  bootstrapStep: 38,
+  traceHash: '65e6d6b9c774cc8c',
+}
 const RECORDINGS = [
   LEVEL_4_RECORDING,
   LEVEL_5_RECORDING,
@@ -142,6 +152,7 @@ const RECORDINGS = [
   LEVEL_12_RECORDING,
   LEVEL_13_RECORDING,
   LEVEL_14_RECORDING,
+  LEVEL_15_RECORDING,
 ]
 
 async function replay(

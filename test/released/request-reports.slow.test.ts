@@ -30,15 +30,15 @@ beforeAll(async () => {
 afterAll(() => cluster.close())
 
 /** Samples at one agent, while each agent reads the key that is its own name. */
-async function sample(at: string, query: { by?: 'bytes'; keyspace?: string } = {}) {
+async function sample(at: string) {
   const state = { isDone: false }
   const read = async (name: string): Promise<void> => {
     const client = new Client({ agents: cluster.url(name) })
     while (!state.isDone) await client.get('shop', name, { level: 'ONE' })
   }
-  const input = { seconds: 2, ...query }
+  const input = { seconds: 2, by: 'bytes', keyspace: 'shop' }
   const request = callAgent(cluster.url(at), 'GET /v1/top-keys', input, { timeoutMs: 20_000 })
-  const [{ keys, missing, bytes }] = await Promise.all([
+  const [{ keys, missing }] = await Promise.all([
     request.finally(() => (state.isDone = true)),
     read('n1'),
     read('n2'),
@@ -46,28 +46,11 @@ async function sample(at: string, query: { by?: 'bytes'; keyspace?: string } = {
   return {
     keys: keys.map(({ key }) => key).sort(),
     missing: missing.map(({ name }) => name),
-    hasBytes: bytes !== undefined,
   }
 }
 
-test.each(['n1', 'n2'])('%s counts the requests of both, and gives no partial sums', async (at) => {
-  expect(await sample(at)).toEqual({ keys: ['n1', 'n2'], missing: [], hasBytes: false })
-})
-
-test.each([{ by: 'bytes' } as const, { keyspace: 'shop' }])(
-  'the older agent is missing from a sample with %j',
-  async (query) => {
-    expect(await sample('n1', query)).toEqual({ keys: ['n1'], missing: ['n2'], hasBytes: true })
-  },
-)
-
-test('the older agent serves the plain command, and rejects what it cannot count', async () => {
-  const args = ['kv', 'top', '--seconds', '1', '--api', cluster.url('n2')]
-  expect((await cluster.runInProcess(...args)).code).toBe(0)
-  expect((await cluster.runInProcess(...args, '--by', 'bytes')).code).not.toBe(0)
-})
-
-test('the older agent is missing from the latencies', async () => {
-  const { nodes, missing } = await callAgent(cluster.url('n1'), 'GET /v1/latency', {})
-  expect({ nodes, missing }).toMatchObject({ nodes: [{ name: 'n1' }], missing: [{ name: 'n2' }] })
+test.each(['n1', 'n2'])('%s reports the requests of both', async (at) => {
+  expect(await sample(at)).toEqual({ keys: ['n1', 'n2'], missing: [] })
+  const latencies = await callAgent(cluster.url(at), 'GET /v1/latency', {})
+  expect(latencies).toMatchObject({ nodes: [{ name: 'n1' }, { name: 'n2' }], missing: [] })
 })

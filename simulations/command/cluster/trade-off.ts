@@ -125,11 +125,11 @@ export function formatApplySteps(
         : [`  restart every agent, one at a time, with ${flags.join(' ')}`]),
     ]
   })
-  const needsLevel =
+  const needsRing =
     !isTunable && [...choices.values()].flat().some(([name]) => isDetectorSetting(name))
   const note =
-    'The failure detector can be tuned without a restart only in a ring at feature level 15 or later.'
-  return [...(needsLevel ? formatParagraph(note) : []), ...steps]
+    'The failure detector can be tuned without a restart only once the cluster has a ring.'
+  return [...(needsRing ? formatParagraph(note) : []), ...steps]
 }
 
 function listChanges({ varied }: RunGroup, present: PresentSettings): [string, string][] {

@@ -48,6 +48,7 @@ const LAST_COLUMNS: readonly string[] = [
   ...['ringProposers', 'ringProposals', 'ringCompeting', 'ringBytes', 'ringMovedPercent'],
   ...['ringMinimumPercent', 'ringFullestBeforePercent', 'ringFullestAfterPercent'],
   ...['size', 'ringLostQuorumPercent', 'ringLostPercent', 'totalMessages', 'totalBytes'],
+  ...[...listSpreadColumns('deadHost'), 'deadHostCoverage', 'simulatedMs'],
 ]
 
 /** @param settings the names that `--set` gives, in its order */

@@ -5,13 +5,10 @@ import { isDetectorSetting, parseDetectorOverrides } from '../../cluster/detecto
 import type { RingRecord } from '../../cluster/record/record.ts'
 import type { DetectorSettings } from '../../gossip/detector/detector-settings.ts'
 import { isLiveMember } from '../../gossip/member-status.ts'
+import { learnsRing } from '../../gossip/role.ts'
 import { findSettingConflicts } from '../../gossip/setting-conflicts.ts'
 import type { GossipView, MemberView } from '../../gossip/view.ts'
-import {
-  findMemberSettings,
-  followsDetectorOverrides,
-  toGossipSettings,
-} from '../configuration/uniform-settings.ts'
+import { findMemberSettings, toGossipSettings } from '../configuration/uniform-settings.ts'
 
 /** The API returns this as JSON, so the field names and the codes are frozen. */
 export interface DetectorWarning {
@@ -32,7 +29,7 @@ export function warnOfDetectorChange(
   const config = record.config.filter((entry) => entry.name !== name)
   const overrides = parseDetectorOverrides(value === '' ? config : [...config, { name, value }])
   const live = members.filter(isLiveMember)
-  const followers = live.filter(followsDetectorOverrides)
+  const followers = live.filter(learnsRing)
   const wanted = overrides[name]
   const ofValue =
     wanted === undefined
@@ -41,7 +38,7 @@ export function warnOfDetectorChange(
           ...warnOfHigherValues(name, wanted, followers),
           ...warnOfOthers(
             name,
-            live.filter((member) => !followsDetectorOverrides(member)),
+            live.filter((member) => !learnsRing(member)),
           ),
         ]
   return [...warnOfConflicts(overrides, followers), ...ofValue]
@@ -86,8 +83,8 @@ function warnOfOthers(name: SettingName, others: readonly MemberView[]): Detecto
   if (others.length === 0) return []
   const nodes = toNames(others)
   const what =
-    `${name} does not change on ${formatList(nodes)}: gossip-only members and agents of an older ` +
-    'version keep their own. The least tolerant member can still mark a node down, so restart these with the new value'
+    `${name} does not change on ${formatList(nodes)}: gossip-only members keep their own. ` +
+    'The least tolerant member can still mark a node down, so restart these with the new value'
   return [{ code: 'setting-not-followed', what, nodes }]
 }
 

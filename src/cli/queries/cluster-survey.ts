@@ -7,7 +7,6 @@ import {
 import { SETTINGS_METADATA_KEY } from '../../base/metadata-keys.ts'
 import { compareNatural } from '../../base/natural-order.ts'
 import { isDetectorSetting } from '../../cluster/detector-overrides.ts'
-import { hasFeature } from '../../cluster/record/features.ts'
 import { isLiveMember } from '../../gossip/member-status.ts'
 import { gossipSettings, type Profile } from '../../gossip/settings.ts'
 import { callAgent } from '../client/api.ts'
@@ -71,7 +70,7 @@ export async function surveyCluster(
     downCount: members.filter(({ liveness, gone }) => liveness === 'down' && gone === null).length,
     settings: usual[0]?.settings ?? { profile: 'lan', ...overrides },
     differing: live.flatMap(({ name, hostId }) => (alike.has(hostId) ? [] : name)),
-    isTunable: features !== null && hasFeature(features, 'detectorOverrides'),
+    isTunable: features !== null,
   }
 }
 

@@ -524,7 +524,7 @@ export const NODE_FINDINGS = {
         : `This agent stays at epoch ${epoch} and rejects requests about the ring.`,
     steps: () => ['Upgrade this agent to the version that the other nodes run'],
     runbook: {
-      examples: [{ requiredLevel: 15, supportedLevel: 14, ringEpoch: 12, epoch: 11 }],
+      examples: [{ requiredLevel: 16, supportedLevel: 15, ringEpoch: 12, epoch: 11 }],
       check: 'Run `murmur version` on its host, and `murmur describecluster` on another.',
     },
   }),

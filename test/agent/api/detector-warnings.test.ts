@@ -3,9 +3,7 @@ import { expect, test } from '@jest/globals'
 import { warnOfDetectorChange } from '../../../src/agent/api/detector-warnings.ts'
 import { configurationOf } from '../../../src/agent/configuration/configuration.ts'
 import { encodeUniformSettings } from '../../../src/agent/configuration/uniform-settings.ts'
-import { BUILD_METADATA_KEY, SETTINGS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
-import { encodeBuild } from '../../../src/cluster/changes/wire/build-metadata.ts'
-import { BASE_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
+import { SETTINGS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
 import type { ConfigEntry } from '../../../src/cluster/record/record.ts'
 import type { MemberView } from '../../../src/gossip/view.ts'
 import { createGossipView, createMember, fourNodeRing } from '../../cluster/views.ts'
@@ -25,16 +23,14 @@ function warn(setting: ConfigEntry, members: MemberView[], config: ConfigEntry[]
 
 const threshold = (value: string): ConfigEntry => ({ name: 'phiThreshold', value })
 
-test('only gossip-only members and older agents that run keep their own value', () => {
-  const build = encodeBuild({ version: '0.12.0', commit: null, featureLevel: BASE_FEATURE_LEVEL })
+test('only gossip-only members that run keep their own value', () => {
   const members = [
     createAgent('n1'),
     createAgent('web', {}, { role: 'application-host', gossipOnly: true }),
     createMember('library', { role: 'gossip-only', gossipOnly: true }),
     createMember('dead', { role: 'gossip-only', gossipOnly: true, liveness: 'down' }),
-    createMember('old', { facts: [{ key: BUILD_METADATA_KEY, value: build, version: 1 }] }),
   ]
-  expect(warn(threshold('12'), members)).toEqual([['setting-not-followed', 'library', 'old']])
+  expect(warn(threshold('12'), members)).toEqual([['setting-not-followed', 'library']])
 })
 
 test('a value below one that an agent was given is a warning, and one below the default is none', () => {

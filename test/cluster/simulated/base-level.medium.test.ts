@@ -35,36 +35,36 @@ function startStoredRing(level: number, running: number) {
 }
 
 test.each(STORED_LEVELS.flatMap((level) => [3, 2].map((running) => [level, running])))(
-  'a ring of level %i rises to 14 in its first record, and stays there, if %i of 3 members run',
+  'a ring of level %i rises to 15 in its first record, and stays there, if %i of 3 members run',
   (level, running) => {
     const { world, hosts, first } = startStoredRing(level, running)
     const live = hosts.slice(0, running)
     const levels = new Set<number>()
     world.until(() => getRingRecord(first).epoch > 1, 60_000)
-    expect(getRingRecord(first)).toMatchObject({ epoch: 2, features: 14 })
+    expect(getRingRecord(first)).toMatchObject({ epoch: 2, features: 15 })
     waitForRingRecord(world, live, ({ features, members }) => {
       levels.add(features)
       return members.filter((each) => each.features === MAX_FEATURE_LEVEL).length === running
     })
     world.run(10_000)
-    expect(live.map((host) => getRingRecord(host).features)).toEqual(live.map(() => 14))
-    expect(Math.max(...levels)).toBe(14)
+    expect(live.map((host) => getRingRecord(host).features)).toEqual(live.map(() => 15))
+    expect(Math.max(...levels)).toBe(15)
     expect(getRingRecord(first).locks).not.toBeNull()
   },
 )
 
-test('the member that was down during the rise follows, and only then can level 15 be chosen', () => {
-  const { world, hosts, first, start } = startStoredRing(13, 2)
-  waitForRingRecord(world, hosts.slice(0, 2), ({ features }) => features === 14)
+test('the member that was down during the rise follows, and only then can level 16 be chosen', () => {
+  const { world, hosts, first, start } = startStoredRing(14, 2)
+  waitForRingRecord(world, hosts.slice(0, 2), ({ features }) => features === 15)
   start(nth(hosts, 2))
-  waitForRingRecord(world, hosts, ({ members }) => members.every(({ features }) => features === 15))
-  submitChange(world, first, { kind: 'upgrade', features: 15 })
-  waitForRingRecord(world, hosts, ({ features }) => features === 15)
+  waitForRingRecord(world, hosts, ({ members }) => members.every(({ features }) => features === 16))
+  submitChange(world, first, { kind: 'upgrade', features: 16 })
+  waitForRingRecord(world, hosts, ({ features }) => features === 16)
   expect(findEvents(world, 'ring.outgrown')).toEqual([])
 })
 
 test('a voter starts no ballot for the rise while voters of the last release would outvote it', () => {
-  const { world, hosts, first, start } = startStoredRing(13, 0)
+  const { world, hosts, first, start } = startStoredRing(14, 0)
   const publishBuild = (host: VirtualHost, featureLevel: number) => {
     const value = encodeBuild({ version: '0.0.0', commit: null, featureLevel })
     world.sendCommand(host, { kind: 'publish', key: BUILD_METADATA_KEY, value })
@@ -93,11 +93,11 @@ test('without a quorum, a ring of level 1 has no lock voters and says so, until 
     { query: 2, why: 'ring' },
   ])
   start(nth(hosts, 1))
-  waitForRingRecord(world, hosts.slice(0, 2), ({ features }) => features === 14)
+  waitForRingRecord(world, hosts.slice(0, 2), ({ features }) => features === 15)
   expect(explainUnavailableLocks(ring)).toBeUndefined()
 })
 
-test.each([1, 13])('the only survivor recovers a ring of level %i, which then rises', (level) => {
+test.each([1, 14])('the only survivor recovers a ring of level %i, which then rises', (level) => {
   const { world, hosts, first } = startStoredRing(level, 1)
   world.run(60_000)
   const lost = hosts.slice(1).map(({ hostId }) => hostId)
@@ -105,22 +105,22 @@ test.each([1, 13])('the only survivor recovers a ring of level %i, which then ri
   waitForRingRecord(world, [first], ({ members }) => members.length === 1)
   expect(getRingRecord(first)).toMatchObject({
     generation: 1,
-    features: 14,
+    features: 15,
     locks: { voters: [first.hostId] },
   })
 })
 
 test('a replacement that the API accepts before the rise is not too old after it', () => {
-  const { world, hosts, first, start } = startStoredRing(13, 1)
+  const { world, hosts, first, start } = startStoredRing(14, 1)
   const successor = world.add('n4', { standby: true })
   world.start(successor, [first.address])
   world.run(60_000)
   const body = { kind: 'replace', node: 'n3', by: 'n4', acceptDataLoss: false, dry: false } as const
   const change = toRingChange(body, createVirtualAgentSources(world, first), getRingRecord(first))
   if (change instanceof HttpResponse) throw new Error(JSON.stringify(change.body))
-  expect(getRingRecord(first).features).toBe(13)
+  expect(getRingRecord(first).features).toBe(14)
   start(nth(hosts, 1))
-  waitForRingRecord(world, [first], ({ features }) => features === 14)
+  waitForRingRecord(world, [first], ({ features }) => features === 15)
   world.run(20_000)
   submitChange(world, first, change)
   waitForRingRecord(

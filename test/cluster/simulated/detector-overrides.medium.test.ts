@@ -4,17 +4,14 @@ import { injectFault } from '../../../simulations/engine/fault.ts'
 import type { VirtualHost } from '../../../simulations/engine/host.ts'
 import type { World } from '../../../simulations/engine/world.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
-import { BASE_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
-import { planSettingChange } from '../../../src/cluster/plan/setting-changes.ts'
 import {
   deserializeNode,
   serializeNode,
 } from '../../../src/features/recording/core/node-snapshot.ts'
 import type { DetectorSettings } from '../../../src/gossip/detector/detector-settings.ts'
-import { Node } from '../../../src/node/node.ts'
 import { findEvents, getGossipView, nth } from '../../gossip/simulated/cluster-helpers.ts'
 import { startRingWithHosts } from './application-hosts.ts'
-import { bootstrapCluster, getRingRecord, submitChange, waitForRingRecord } from './ring-helpers.ts'
+import { bootstrapCluster, submitChange, waitForRingRecord } from './ring-helpers.ts'
 
 const SEEDS = [1, 2, 3]
 const NO_VALUES = { phiThreshold: '', phiAcceptablePause: '', slowMemberTimeout: '' }
@@ -205,14 +202,4 @@ test('application hosts follow, and a gossip-only member keeps its own value', (
   world.run(10_000)
   expect(listThresholds(world, [...webHosts, later])).toEqual([12, 12, 12])
   expect(listThresholds(world, [library])).toEqual([8])
-})
-
-test('a ring at the previous level rejects the setting as that release does', () => {
-  const make = (options: ConstructorParameters<typeof Node>[0], now: number) =>
-    new Node({ ...options, features: BASE_FEATURE_LEVEL }, now)
-  const record = getRingRecord(nth(bootstrapCluster(1, { seed: 1, make }).hosts, 0))
-  expect(planSettingChange(record, 'phiThreshold', '12')).toMatchObject({
-    kind: 'refused',
-    reason: { code: 'setting.invalid', setting: 'phiThreshold', value: '12' },
-  })
 })

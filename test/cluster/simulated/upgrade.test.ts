@@ -30,7 +30,7 @@ const first = nth(hosts, 0)
 const second = nth(hosts, 1)
 
 function getFeatureLevel({ name }: VirtualHost): number {
-  return featureLevels.get(name) ?? 14
+  return featureLevels.get(name) ?? 15
 }
 
 function restartWithFeatureLevel(host: VirtualHost, features: number): void {
@@ -45,20 +45,20 @@ function listSupportedLevels(): number[] {
 
 /** Each member advertises its new feature level after an upgrade. */
 function upgradeEveryMember(): void {
-  expect(listSupportedLevels()).toEqual([14, 14, 14])
+  expect(listSupportedLevels()).toEqual([15, 15, 15])
   for (const host of hosts) {
-    restartWithFeatureLevel(host, 15)
+    restartWithFeatureLevel(host, 16)
     world.run(10_000)
   }
-  waitForRingRecord(world, hosts, ({ members }) => members.every(({ features }) => features === 15))
-  expect(getRingRecord(first).features).toBe(14)
+  waitForRingRecord(world, hosts, ({ members }) => members.every(({ features }) => features === 16))
+  expect(getRingRecord(first).features).toBe(15)
   expect(hosts.flatMap((host) => getRingView(host).localRequests)).toEqual([])
 }
 
 /** The ring's feature level can be raised once all members support it. */
 function raiseFeatureLevel(): void {
-  submitChange(world, first, { kind: 'upgrade', features: 15 })
-  waitForRingRecord(world, hosts, ({ features }) => features === 15)
+  submitChange(world, first, { kind: 'upgrade', features: 16 })
+  waitForRingRecord(world, hosts, ({ features }) => features === 16)
 }
 
 /** A node with an older version cannot join until it is upgraded, and reports why. */
@@ -70,34 +70,34 @@ function joinWithOlderVersion(): void {
   const events = findEvents(world, 'ring.outgrown').filter(({ by }) => by === 'n4')
   const epoch = getRingEpoch(first)
   expect(events.map(({ event }) => event)).toEqual([
-    { kind: 'ring.outgrown', epoch, features: 15, understood: 14 },
+    { kind: 'ring.outgrown', epoch, features: 16, understood: 15 },
   ])
   const [finding] = diagnose(getGossipView(world, old), getRingView(old), 0)
   expect(finding).toMatchObject({ grave: true, code: 'program.too-old' })
-  restartWithFeatureLevel(old, 15)
+  restartWithFeatureLevel(old, 16)
   waitForRingRecord(world, [...hosts, old], (record) => listRingMembers(record).length === 4)
 }
 
 /** A downgraded member stays at its last supported record until it is upgraded again. */
 function downgradeOneMember(): void {
-  restartWithFeatureLevel(second, 16)
-  waitForRingRecord(world, hosts, () => listSupportedLevels().includes(16))
+  restartWithFeatureLevel(second, 17)
+  waitForRingRecord(world, hosts, () => listSupportedLevels().includes(17))
   const { epoch } = getRingRecord(second)
   world.crash(second)
-  for (const host of hosts.filter((each) => each !== second)) restartWithFeatureLevel(host, 16)
-  restartWithFeatureLevel(nth(world.hosts, 3), 16)
+  for (const host of hosts.filter((each) => each !== second)) restartWithFeatureLevel(host, 17)
+  restartWithFeatureLevel(nth(world.hosts, 3), 17)
   world.run(20_000)
-  submitChange(world, first, { kind: 'upgrade', features: 16 })
+  submitChange(world, first, { kind: 'upgrade', features: 17 })
   world.run(20_000)
-  expect(getRingRecord(first).features).toBe(16)
-  featureLevels.set(second.name, 15)
+  expect(getRingRecord(first).features).toBe(17)
+  featureLevels.set(second.name, 16)
   world.start(second, world.seedsOf(second))
   world.run(20_000)
   expect(getRingEpoch(second)).toBeLessThan(getRingEpoch(first))
   expect(getRingEpoch(second)).toBeGreaterThanOrEqual(epoch)
-  expect(getRingView(second).unsupportedRecord).toMatchObject({ features: 16, understood: 15 })
-  restartWithFeatureLevel(second, 16)
-  waitForRingRecord(world, world.live, ({ features }) => features === 16)
+  expect(getRingView(second).unsupportedRecord).toMatchObject({ features: 17, understood: 16 })
+  restartWithFeatureLevel(second, 17)
+  waitForRingRecord(world, world.live, ({ features }) => features === 17)
 }
 
 test('a rolling upgrade raises the feature level, and older versions then stop following the ring', () => {

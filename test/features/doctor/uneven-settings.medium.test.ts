@@ -6,13 +6,11 @@ import {
   LOCAL_LIMITS,
   uniformSettings,
 } from '../../../src/agent/configuration/uniform-settings.ts'
-import { BUILD_METADATA_KEY, SETTINGS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
+import { SETTINGS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
 import { flagName, type Setting } from '../../../src/base/settings.ts'
 import { encodeUtf8 } from '../../../src/base/utf8.ts'
 import { runCli } from '../../../src/cli/run.ts'
 import { clusterSettings } from '../../../src/cluster/cluster-settings.ts'
-import { encodeBuild } from '../../../src/cluster/changes/wire/build-metadata.ts'
-import { BASE_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
 import { encodeRecord } from '../../../src/cluster/record/record-codec.ts'
 import { ringSettings } from '../../../src/cluster/ring-settings.ts'
 import { checkUnevenSettings } from '../../../src/features/doctor/agent/uneven-settings.ts'
@@ -134,7 +132,7 @@ test('an agent that is down is not compared, and agents without a ring are', () 
   )
 })
 
-test('a cluster-wide value counts in place of the own one, except on an agent of an older version', () => {
+test('a cluster-wide value counts in place of the own one', () => {
   const record = encodeRecord({
     ...fourNodeRing.record,
     config: [{ name: 'phiThreshold', value: '10' }],
@@ -143,10 +141,6 @@ test('a cluster-wide value counts in place of the own one, except on an agent of
   const check = (members: MemberView[]) =>
     checkUnevenSettings(createGossipView(...members), createRingView(record ?? null))
   expect(check(agents)).toEqual([])
-  const value = encodeBuild({ version: '0.12.0', commit: null, featureLevel: BASE_FEATURE_LEVEL })
-  const build = { key: BUILD_METADATA_KEY, value, version: 2 }
-  const mixed = agents.map((each, i) => (i > 0 ? { ...each, facts: [...each.facts, build] } : each))
-  expect(check(mixed)).toMatchObject([{ evidence: { nodes: ['n2', 'n3'], usualValue: '10' } }])
 })
 
 test('an application host counts the cluster-wide value in place of its own too', () => {

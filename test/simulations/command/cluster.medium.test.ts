@@ -13,8 +13,6 @@ import { World, type WorldOptions } from '../../../simulations/engine/world.ts'
 import { SETTINGS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
 import { encodeUtf8 } from '../../../src/base/utf8.ts'
 import { runCli } from '../../../src/cli/run.ts'
-import { BASE_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
-import { Node } from '../../../src/node/node.ts'
 import { FakeContext } from '../../cli/fake-context.ts'
 import { ScriptedCluster } from '../../cli/scripted-cluster.ts'
 import { getRingEpoch } from '../../cluster/simulated/ring-helpers.ts'
@@ -132,11 +130,8 @@ test.each<[string, string, Partial<WorldOptions>]>([
   ['--profile wan', '--profile=wan', {}],
   // The profile would otherwise change this present value.
   ['--profile wan --set crashTimeout=400', '--crash-timeout=400', {}],
-  [
-    '--set phiThreshold=12',
-    '--phi-threshold=12',
-    { make: (node, now) => new Node({ ...node, features: BASE_FEATURE_LEVEL }, now) },
-  ],
+  // Without a seventh node, there is no ring.
+  ['--set phiThreshold=12', '--phi-threshold=12', { expect: 7 }],
 ])(
   '%s ends with the flag for a restart where no command applies it',
   async (flags, flag, options) => {

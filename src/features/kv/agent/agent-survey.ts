@@ -7,7 +7,6 @@ import { errorMessage } from '../../../base/error-details.ts'
 import type { Address, Millis } from '../../../base/machine.ts'
 import { command, msg, setting } from '../../../base/message.ts'
 import { compareNatural } from '../../../base/natural-order.ts'
-import { RpcError, UNKNOWN_METHOD_CODE, UNKNOWN_SERVICE_CODE } from '../../../base/rpc.ts'
 import { toSentence } from '../../../base/sentence.ts'
 import type { TopKeysResponse } from '../../../client/row-schemas.ts'
 import { getStoreKinds } from '../../../cluster/changes/wire/streaming-metadata.ts'
@@ -46,8 +45,7 @@ export async function surveyAgents<T>(
       ask(agent).then(
         (result) => results.push(result),
         (error: unknown) => {
-          const why = isUnknownRequest(error) ? 'it runs an older version' : errorMessage(error)
-          failed.push({ name: agent.name, why })
+          failed.push({ name: agent.name, why: errorMessage(error) })
         },
       ),
     ),
@@ -82,10 +80,4 @@ export async function callPeer<T>(
   const result = bytes && decodeBytes(response, bytes)
   if (result === undefined) throw new Error('it sent no valid response')
   return result
-}
-
-export function isUnknownRequest(error: unknown): boolean {
-  return (
-    error instanceof RpcError && [UNKNOWN_METHOD_CODE, UNKNOWN_SERVICE_CODE].includes(error.code)
-  )
 }

@@ -32,8 +32,6 @@ import { MAX_ROW_KEY_BYTES } from '../core/row.ts'
 
 export const SAMPLE_SERVICE = 'sample'
 export const USAGE_METHOD = `${SAMPLE_SERVICE}/usage`
-/** The only method of 0.12.0. It takes a duration, and counts the requests for all keyspaces. */
-export const COUNTS_METHOD = `${SAMPLE_SERVICE}/keys`
 export const MAX_CONCURRENT_SAMPLES = 4
 
 const keyFields = { keyspace: text(MAX_NAME_BYTES), key: blob(MAX_ROW_KEY_BYTES) }
@@ -53,10 +51,6 @@ export const sampleRequestCodec = struct({
 export const keySampleCodec = struct({
   total: usageCodec,
   keys: list(struct({ ...keyFields, usage: usageCodec }), MAX_COUNTED_KEYS),
-})
-export const requestCountsCodec = struct({
-  requests: varint,
-  keys: list(struct({ ...keyFields, count: varint }), MAX_COUNTED_KEYS),
 })
 
 export type SampleRequest = Infer<typeof sampleRequestCodec>
@@ -96,21 +90,9 @@ export class KeySampler implements Pick<Service, 'answer'> {
   }
 
   async answer(method: string, body: Uint8Array): Promise<Uint8Array> {
-    if (method === COUNTS_METHOD) return this.countRequests(body)
     if (method !== USAGE_METHOD) throw unknownMethodError(method)
     const request = decodeBytes(sampleRequestCodec, body)
     if (request === undefined) throw new Error('malformed request for a sample')
     return encodeToBytes(keySampleCodec, await this.sample(request), 2 * MAX_COUNTED_BYTES)
-  }
-
-  private async countRequests(body: Uint8Array): Promise<Uint8Array> {
-    const durationMs = decodeBytes(varint, body)
-    if (durationMs === undefined) throw new Error('malformed duration of a sample')
-    const { total, keys } = await this.sample({ durationMs, by: 'requests', keyspace: null })
-    const counts = {
-      requests: total.requests,
-      keys: keys.map(({ keyspace, key, usage }) => ({ keyspace, key, count: usage.requests })),
-    }
-    return encodeToBytes(requestCountsCodec, counts, 2 * MAX_COUNTED_BYTES)
   }
 }

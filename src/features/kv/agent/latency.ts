@@ -23,7 +23,7 @@ import type { LatencyResponse } from '../../../client/row-schemas.ts'
 import { callPeer, surveyAgents } from './agent-survey.ts'
 
 export const LATENCY_SERVICE = 'latency'
-const LATENCY_METHOD = `${LATENCY_SERVICE}/recent`
+export const LATENCY_METHOD = `${LATENCY_SERVICE}/recent`
 
 /** Milliseconds, sent as microseconds. */
 const percentile = nullable(
@@ -39,7 +39,7 @@ const latencies = struct({
   p95Ms: percentile,
   p99Ms: percentile,
 })
-const summaryCodec = struct({
+export const summaryCodec = struct({
   reads: latencies,
   writes: latencies,
   /** The failed rows, by error code. */

@@ -3,9 +3,8 @@ import { errorResponse, noRingResponse } from '../../../agent/api/error-response
 import { HttpResponse } from '../../../agent/api/http-response.ts'
 import type { RouteRequest } from '../../../agent/api/route-handler.ts'
 import type { AgentSources } from '../../../agent/feature.ts'
-import { encodeToBytes, SHARED_WRITER_BYTES, varint } from '../../../base/codec.ts'
+import { encodeToBytes, SHARED_WRITER_BYTES } from '../../../base/codec.ts'
 import { formatList } from '../../../base/format-list.ts'
-import type { Address, Millis } from '../../../base/machine.ts'
 import { command, msg } from '../../../base/message.ts'
 import {
   DEFAULT_SAMPLE_SECONDS,
@@ -20,12 +19,10 @@ import { getNodeName, type RingRecord } from '../../../cluster/record/record.ts'
 import type { MemberView } from '../../../gossip/view.ts'
 import { getPlacement } from '../../../ring/placement.ts'
 import { tokenOf } from '../../../ring/token.ts'
-import { addUsage, KeyCounts, NO_USAGE, type KeyCount, type Usage } from '../core/key-counts.ts'
-import { callPeer, isUnknownRequest, surveyAgents } from './agent-survey.ts'
+import { addUsage, KeyCounts, NO_USAGE, type KeyCount } from '../core/key-counts.ts'
+import { callPeer, surveyAgents } from './agent-survey.ts'
 import {
-  COUNTS_METHOD,
   keySampleCodec,
-  requestCountsCodec,
   sampleRequestCodec,
   USAGE_METHOD,
   type KeySample,
@@ -77,17 +74,14 @@ export async function serveTopKeys(
   })
   if (survey instanceof HttpResponse) return survey
   const total = survey.results.reduce(addUsage, NO_USAGE)
-  // An agent of 0.12.0 counts only requests, which leaves the other sums incomplete.
-  const isDetailed = total.reads + total.writes === total.requests
-  const selectKnown = (usage: Usage) => (isDetailed ? usage : { requests: usage.requests })
   const keys = counts.list().slice(0, count)
   return {
     seconds,
-    ...selectKnown(total),
+    ...total,
     keys: keys.map((each) => ({
       keyspace: each.keyspace,
       key: new TextDecoder().decode(each.key),
-      ...selectKnown(each.usage),
+      ...each.usage,
       share: each.usage[by] / total[by],
       replicas: listReplicaNames(each, record),
     })),
@@ -105,32 +99,14 @@ async function fetchSample(
   sources: SampleSources,
 ): Promise<KeySample> {
   if (self && sources.keySampler !== undefined) return sources.keySampler.sample(request)
-  const { durationMs, by, keyspace } = request
+  const { durationMs } = request
   const body = encodeToBytes(sampleRequestCodec, request, SHARED_WRITER_BYTES)
-  const call = { method: USAGE_METHOD, body, response: keySampleCodec, durationMs }
-  try {
-    return await callPeer(sources, address, call)
-  } catch (error) {
-    if (!isUnknownRequest(error) || by !== 'requests' || keyspace !== null) throw error
-    return fetchRequestCounts(address, durationMs, sources)
-  }
-}
-
-/** Samples at an agent of 0.12.0. */
-async function fetchRequestCounts(
-  address: Address,
-  durationMs: Millis,
-  sources: SampleSources,
-): Promise<KeySample> {
-  const body = encodeToBytes(varint, durationMs, 8)
-  const call = { method: COUNTS_METHOD, body, response: requestCountsCodec, durationMs }
-  const { requests, keys } = await callPeer(sources, address, call)
-  return {
-    total: { ...NO_USAGE, requests },
-    keys: keys.map(({ keyspace, key, count }) => {
-      return { keyspace, key, usage: { ...NO_USAGE, requests: count } }
-    }),
-  }
+  return callPeer(sources, address, {
+    method: USAGE_METHOD,
+    body,
+    response: keySampleCodec,
+    durationMs,
+  })
 }
 
 function listReplicaNames({ keyspace, key }: KeyCount, record: RingRecord): string[] {

@@ -34,24 +34,28 @@ export async function printTopKeys(
 }
 
 export function formatTopKeys(sample: TopKeysResponse, by?: KeyMeasure): string[] {
-  const { seconds, requests, reads = 0, writes = 0, bytes, keys, missing } = sample
-  const usageTitles = bytes === undefined ? ['Requests'] : ['Reads', 'Writes', 'Bytes']
+  const { seconds, requests, reads, writes, bytes, keys, missing } = sample
   const rows = keys.map((each) => [
     formatShare(each.share),
-    ...(each.bytes === undefined
-      ? [String(each.requests)]
-      : [String(each.reads), String(each.writes), formatBytes(each.bytes)]),
+    String(each.reads),
+    String(each.writes),
+    formatBytes(each.bytes),
     each.keyspace,
     each.replicas.join(', '),
     each.key,
   ])
-  const titles = [by ? `Share of ${by}` : 'Share', ...usageTitles, 'Keyspace', 'Replicas', 'Key']
-  const details =
-    bytes === undefined
-      ? ''
-      : ` (${formatCount(reads, 'read')}, ${formatCount(writes, 'write')}, ${formatBytes(bytes)})`
+  const titles = [
+    by ? `Share of ${by}` : 'Share',
+    'Reads',
+    'Writes',
+    'Bytes',
+    'Keyspace',
+    'Replicas',
+    'Key',
+  ]
+  const details = [formatCount(reads, 'read'), formatCount(writes, 'write'), formatBytes(bytes)]
   return [
-    `Requests in ${seconds} s: ${requests}${details}`,
+    `Requests in ${seconds} s: ${requests} (${details.join(', ')})`,
     ...(rows.length === 0 ? [] : formatTable([titles, ...rows])),
     ...formatMissingAgents(missing),
   ]

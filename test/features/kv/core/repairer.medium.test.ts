@@ -81,7 +81,6 @@ function startRepairer({
     isPresent: (hostId) => hostId !== downReplica,
     addressOf: (hostId) => hostId,
     getMetadata: () => new Map(),
-    mayHaveFeature: () => true,
     untilLeavesRing: new MemberLifetime<string>(),
     ...view,
   }

@@ -1,9 +1,6 @@
 /** Tests the verdict on an old row that exactly half of its replicas have. */
 import { expect, test } from '@jest/globals'
-import { BUILD_METADATA_KEY } from '../../../../src/base/metadata-keys.ts'
 import { RpcError } from '../../../../src/base/rpc.ts'
-import { encodeBuild } from '../../../../src/cluster/changes/wire/build-metadata.ts'
-import { BASE_FEATURE_LEVEL } from '../../../../src/cluster/record/features.ts'
 import { decodeRepairRequest } from '../../../../src/features/kv/core/repair/repair-messages.ts'
 import { ALL_ROWS } from '../../../../src/features/kv/core/row.ts'
 import type { SnapshotPlan } from '../../../../src/features/kv/core/streaming/snapshots.ts'
@@ -133,14 +130,6 @@ test.each(ROLES)(
     expect([await repairAndRead(cluster), requests > 3]).toEqual([null, true])
   },
 )
-
-test('repair ends, and keeps the row, if a replica is too old to report its watermarks', async () => {
-  const cluster = await startWithTie(2)
-  await setWatermarks(cluster, 'n2', LATER)
-  const build = encodeBuild({ version: '0.12.0', commit: null, featureLevel: BASE_FEATURE_LEVEL })
-  cluster.gossip.publish(cluster.getNode('n2').hostId, BUILD_METADATA_KEY, build)
-  expect(await repairAndRead(cluster)).toBe('0.80')
-})
 
 test('a replica whose watermark a round resets is not stale in that round', async () => {
   const cluster = await startWithTie(2)

@@ -66,7 +66,7 @@ const RepairOperation = union({
    * them.
    */
   resetWatermark: {},
-  /** Return the watermarks of the segment. It needs the feature `repairReadsWatermarks`. */
+  /** Return the watermarks of the segment. */
   readWatermarks: {},
 })
 export type RepairOperation = Infer<typeof RepairOperation>
