@@ -4,7 +4,8 @@ set -eu
 
 usage() {
   cat <<'END'
-Usage: deploy/fleet.sh [--new] [--dry-run] [--wait SECONDS] FOLDER
+Usage: deploy/fleet.sh [--new [--ignore-silent-seeds]] [--dry-run]
+                       [--wait SECONDS] FOLDER
 
 Installs or upgrades the agent on each host, one host at a time.
 
@@ -20,6 +21,9 @@ Files in FOLDER:
 Options:
   --new           create an encrypted cluster: write FOLDER/join and bootstrap
                   the ring. Anyone who can read that file can join the cluster.
+  --ignore-silent-seeds
+                  with --new: also bootstrap while a seed does not respond. If
+                  that host has a ring, this creates a second one.
   --dry-run       print the planned changes without applying them
   --wait SECONDS  how long to wait until a running agent is safe to stop
                   (default: 600)
@@ -45,11 +49,12 @@ address() {
 # read_field NAME: prints a field of the JSON object on standard input.
 read_field() { node -p 'JSON.parse(fs.readFileSync(0, "utf8"))[process.argv[1]]' "$1"; }
 
-action=install wait=600 folder='' new=no
+action=install wait=600 folder='' new=no bootstrap=found
 while [ $# -gt 0 ]; do
   case $1 in
     --dry-run) action=plan ;;
     --new) new=yes ;;
+    --ignore-silent-seeds) bootstrap=found-ignoring-seeds ;;
     --wait) shift; wait=${1:-} ;;
     --help) usage; exit 0 ;;
     -*) fail "unknown option $1; see deploy/fleet.sh --help" 2 ;;
@@ -58,6 +63,7 @@ while [ $# -gt 0 ]; do
   shift
 done
 case $wait in '' | *[!0-9]*) fail '--wait must be a whole number of seconds' 2 ;; esac
+[ "$bootstrap" = found ] || [ "$new" = yes ] || fail '--ignore-silent-seeds needs --new' 2
 [ -n "$folder" ] || { usage >&2; exit 2; }
 for file in hosts agent.yaml; do
   [ -r "$folder/$file" ] || fail "cannot read $folder/$file; see deploy/fleet.sh --help" 2
@@ -148,5 +154,5 @@ done 3<"$work/hosts"
 if [ "$new" = yes ] && [ "$action" = install ]; then
   read -r host own <"$work/hosts"
   stage_files "$host" "$own"
-  send "$host" found
+  send "$host" "$bootstrap"
 fi

@@ -1,6 +1,6 @@
 #!/bin/sh
 # deploy/fleet.sh runs this script as root on each host, in the directory that it uploaded:
-#   host.sh install|plan|found RELEASE SECONDS HOST
+#   host.sh install|plan|found|found-ignoring-seeds RELEASE SECONDS HOST
 set -eu
 # The agent's user must be able to enter the directories created here, whatever root's umask is.
 umask 022
@@ -47,11 +47,19 @@ select_local_api() {
   if [ -e /etc/murmur/ca.crt ]; then export NODE_EXTRA_CA_CERTS=/etc/murmur/ca.crt; fi
 }
 
-if [ "$action" = found ]; then
+if [ "${action%%-*}" = found ]; then
   select_local_api
   info=$(murmur info --json) || fail 'cannot query the agent for the state of the ring'
   if [ "$(read_field epoch "$info")" = null ]; then
-    murmur cluster bootstrap >/dev/null || fail 'cannot bootstrap the ring'
+    set -- cluster bootstrap --if-needed
+    [ "$action" = found ] || set -- "$@" --ignore-silent-seeds
+    # The last host may still be starting. Each try waits 3 s for the seeds.
+    tries=20
+    while [ $tries -gt 0 ] && ! error=$(murmur "$@" --json 2>&1 >/dev/null); do
+      case $error in *'"seed.silent"'*) tries=$((tries - 1)) ;; *) tries=0 ;; esac
+    done
+    # The last try prints its error for people.
+    [ $tries -gt 0 ] || murmur "$@" >/dev/null || fail 'cannot bootstrap the ring'
     log 'bootstrapped the ring'
   fi
   exit

@@ -9,9 +9,9 @@
  * rolls the change out one rack at a time, whether or not Helm still waits.
  *
  * `found` without it is the hook that runs afterwards. It makes Helm wait for the ROLLOUT_JOB, and
- * bootstraps the ring, if there is none, once all pods are up.
+ * bootstraps the ring, if there is none, once all pods are up and all seeds respond.
  */
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -99,10 +99,20 @@ async function rollOutAndBootstrap() {
     if (result?.epoch !== null) return
     const { nodes } = result
     const up = nodes.filter(({ liveness }) => liveness === 'up').map(({ name }) => name)
-    if (pods.every((pod) => up.includes(pod))) break
+    if (pods.every((pod) => up.includes(pod)) && tryBootstrap()) return
     await pause()
   }
-  console.log(runCli('cluster', 'bootstrap'))
+}
+
+/** Returns false while a seed is silent: DNS may still list the address of a replaced pod. */
+function tryBootstrap() {
+  const args = ['cluster', 'bootstrap', '--json']
+  const { status, stdout, stderr } = spawnSync('murmur', args, { encoding: 'utf8' })
+  process.stderr.write(stderr)
+  process.stdout.write(stdout)
+  if (status === 0) return true
+  if (stderr.includes('"seed.silent"')) return false
+  throw new Error(`murmur ${args.join(' ')} has failed`)
 }
 
 async function prepareUpgrade() {

@@ -173,6 +173,8 @@ export interface AdvisedRejection {
   /** Has no trailing period. */
   readonly reason: string
   readonly steps?: readonly AdvisedStep[]
+  /** The API's error code, if the caller can retry. */
+  readonly errorCode?: 'seed.silent'
 }
 
 /** Formats the reason and the steps as one text, for API responses and logs. */

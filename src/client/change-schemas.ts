@@ -66,7 +66,6 @@ const warnings = described(
             '`too-little-space`, with the `node`, the `bytes` that it would receive, and the bytes ' +
             'that are `available`. `node-down` for a `node` that is down during its decommission, or during a drop. ' +
             '`successor-differs` for a successor with another weight or rack, with the `ownership` that it gets. ' +
-            '`seeds-silent` for a bootstrap by an agent that has met none of its other seeds. ' +
             '`setting-conflict`, `setting-lowered`, `setting-not-followed` and `own-values` for a setting of the failure detector, with the `nodes` concerned.',
         ),
         what: described(v.string(), 'The risk as text.'),

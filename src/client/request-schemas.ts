@@ -38,7 +38,14 @@ const datacenterRemoval = v.strictObject({
 
 /** A ring change. With `dry`, it is only previewed. */
 const change = v.variant('kind', [
-  v.strictObject({ kind: described(v.literal('found'), 'Bootstraps the ring.'), ifNeeded }),
+  v.strictObject({
+    kind: described(v.literal('found'), 'Bootstraps the ring.'),
+    ignoreSilentSeeds: described(
+      v.optional(v.boolean()),
+      'Also bootstrap while a seed does not respond. If it has a ring, this creates a second one.',
+    ),
+    ifNeeded,
+  }),
   v.strictObject({
     kind: described(
       v.literal('forget'),

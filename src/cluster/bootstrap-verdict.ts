@@ -4,8 +4,8 @@
  */
 import type { AdvisedStep } from '../base/advice.ts'
 
-/** Who asks: `expect` 1, a higher `expect`, `new`, `cluster bootstrap`, or that with `--if-needed`. */
-export const INTENTS = ['alone', 'together', 'new', 'operator', 'if-needed'] as const
+/** Who asks: `expect` 1, a higher `expect`, `new`, `cluster bootstrap`, or that with `--ignore-silent-seeds`. */
+export const INTENTS = ['alone', 'together', 'new', 'operator', 'override'] as const
 
 export type BootstrapIntent = (typeof INTENTS)[number]
 
@@ -56,8 +56,12 @@ const RULES = {
   'stored-rival':    ['refuse',  'refuse',  'refuse',    'refuse', 'refuse'],
   /** The join token names a ring. It also does so after all ephemeral members were killed. */
   'token':           ['pass',    'pass',    'pass',      'refuse', 'refuse'],
-  /** A seed has not responded, and may have a ring. */
-  'unmet-seed':      [diskWaits, 'pass',    'pass',      'pass',   'refuse'],
+  /** This node has no tokens. */
+  'tie-breaker':     ['refuse',  'refuse',  'refuse',    'refuse', 'refuse'],
+  /** This node enters a ring only to replace a member. */
+  'standby':         ['yield',   'yield',   'refuse',    'refuse', 'refuse'],
+  /** A seed has not responded, and may have a ring. It comes last, because an operator can override it. */
+  'unmet-seed':      [diskWaits, 'pass',    'pass',      'refuse', 'pass'],
 } as const satisfies Record<string, readonly [Rule, Rule, Rule, Rule, Rule]>
 
 export type FactKind = keyof typeof RULES

@@ -1,6 +1,7 @@
 /**
  * API sources backed by a node of the simulated cluster, so that CLI commands can run against it.
  */
+import { withSilentSeeds } from '../../src/agent/api/silent-seeds.ts'
 import { Journal } from '../../src/agent/events/journal.ts'
 import type { AgentSources } from '../../src/agent/feature.ts'
 import { assertDefined } from '../../src/base/assert.ts'
@@ -15,7 +16,7 @@ export function createVirtualAgentSources(world: World, host: VirtualHost): Agen
   const view = () => node().view(world.now)
   const ring = () => node().ringView()
   const journal = new Journal({ name: host.name, hostId: host.hostId }, Date.now)
-  return withFeatures({
+  const sources: AgentSources = withFeatures({
     ...createApiSources(view(), ring(), journal),
     view,
     record: () => node().namedRecord,
@@ -26,11 +27,15 @@ export function createVirtualAgentSources(world: World, host: VirtualHost): Agen
     evidence: (hostId) => node().evidence(hostId),
     command: (command) => {
       const before = world.events.length
-      world.sendCommand(host, command)
+      world.sendCommand(
+        host,
+        command.kind === 'found' ? withSilentSeeds(command, sources) : command,
+      )
       const rejections = world.events
         .slice(before)
         .flatMap(({ event }) => (event.kind === 'command.refused' ? [event] : []))
       return rejections[0]
     },
   })
+  return sources
 }

@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, jest, test } from '@jest/globals'
 import type { Command } from 'commander'
 import { World, type WorldOptions } from '../../simulations/engine/world.ts'
-import { serveRepeatableChange } from '../../src/agent/api/if-needed.ts'
+import { observeUnmetSeeds } from '../../src/agent/api/silent-seeds.ts'
 import { buildProgram } from '../../src/cli/program.ts'
 import { runCli } from '../../src/cli/run.ts'
 import { getCommandPath } from '../../src/cli/token-guard.ts'
@@ -456,39 +456,32 @@ describe('cluster bootstrap', () => {
   )
 
   test.each([
-    { hosts: ['n2', 'n3'], status: 409 },
-    { hosts: [], problem: 'no such host', status: 409 },
-    { hosts: ['n2'], more: ['[::2]:7946'], status: 202 },
-    { hosts: [], status: 202 },
+    { hosts: ['n2', 'n3'], isSilent: true },
+    { hosts: [], problem: 'no such host', isSilent: true },
+    { hosts: ['n2'], more: ['[::2]:7946'], isSilent: false },
+    { hosts: [], isSilent: false },
   ])(
-    'with ifNeeded, while n3 is silent, judges one seed name by %j',
-    async ({ hosts, more = [], problem, status }) => {
+    'while n3 is silent, judges one seed name by %j',
+    ({ hosts, more = [], problem, isSilent }) => {
       startSeeds(2)
       const { world } = cluster
       const addresses = [...hosts.map((name) => world.host(name).address), ...more]
       const listSeeds = () => [{ seed: 'seeds.test:7946', addresses, problem }]
       const sources = { ...createVirtualAgentSources(world, world.host('n1')), listSeeds }
-      expect(await serveRepeatableChange({ kind: 'found', ifNeeded: true }, sources)).toMatchObject(
-        { status },
-      )
+      expect(observeUnmetSeeds(sources)).toHaveLength(Number(isSilent))
     },
   )
 
-  test.each([1, 2, 3])(
-    'succeeds if %i of 3 seeds run, and warns only if it has met no other',
-    async (count) => {
-      startSeeds(count)
-      const context = new FakeContext()
-      expect(
-        await runCli(['cluster', 'bootstrap', '--api', await cluster.open('n1')], context),
-      ).toBe(0)
-      const { address } = cluster.world.host('n3')
-      expect(context.err.text).toEqual(count === 1 ? expect.stringContaining(address) : '')
-      expect(context.out.text).not.toContain(address)
-      cluster.settle()
-      expect(getRingEpoch(cluster.world.host('n1'))).toBe(1)
-    },
-  )
+  test.each([
+    [1, 'cluster bootstrap --ignore-silent-seeds'],
+    [2, 'cluster bootstrap --ignore-silent-seeds --if-needed'],
+    [3, 'cluster bootstrap'],
+  ])('if %i of 3 seeds run, succeeds as `%s`', async (count, line) => {
+    startSeeds(count)
+    expect(await cluster.run('n1', line)).toMatchObject({ exit: 0 })
+    cluster.settle()
+    expect(getRingEpoch(cluster.world.host('n1'))).toBe(1)
+  })
 })
 
 test.each([

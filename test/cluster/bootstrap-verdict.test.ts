@@ -30,7 +30,9 @@ const OUTCOMES: Record<FactKind, { readonly in0120: string; readonly now: string
   'stored-ring': { in0120: 'wb.bb', now: 'yyrrr' },
   'stored-rival': { in0120: 'bb.bb', now: 'rrrrr' },
   token: { in0120: 'bb.bb', now: 'bbbrr' },
-  'unmet-seed': { in0120: 'wb.br/bb.br', now: 'wbbbr/bbbbr' },
+  'tie-breaker': { in0120: 'rrrrr', now: 'rrrrr' },
+  standby: { in0120: 'wwrrr', now: 'yyrrr' },
+  'unmet-seed': { in0120: 'wb.bb/bb.bb', now: 'wbbrb/bbbrb' },
 }
 
 const REQUESTS = INTENTS.flatMap((intent) =>

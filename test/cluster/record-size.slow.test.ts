@@ -98,7 +98,7 @@ test('a bootstrap of 610 nodes with 1,024 tokens each is rejected, and starts on
   }
   expect(outbox.drain()).toMatchObject([{ kind: 'event', event }])
   expect(founding.obstacle).toMatchObject({ kind: 'refused', reason, steps: fewerTokensAdvice })
-  expect(founding.force()).toEqual(founding.obstacle)
+  expect(founding.force({ kind: 'found' })).toEqual(founding.obstacle)
   restart(1)
   for (const now of [6000, 6100]) founding.tick(now)
   expect(founding.obstacle).toBeUndefined()

@@ -16,6 +16,7 @@ import { serveChange } from './changes.ts'
 import { isCurrentRecord } from './current-record.ts'
 import { errorResponse } from './error-response.ts'
 import { HttpResponse } from './http-response.ts'
+import { waitForSeeds } from './silent-seeds.ts'
 import type { ApiSources } from './sources.ts'
 
 /** An agent is briefly behind after each epoch. It waits for less than a client's timeout. */
@@ -35,6 +36,7 @@ export async function serveRepeatableChange(
   const rejection = rejectOnApplicationHost(sources, 'change.refused', 'ring changes')
   if (rejection !== undefined) return rejection
   if (body.kind === 'forget' || body.kind === 'cancel') return serveChange(body, sources)
+  if (body.kind === 'found' && !body.ignoreSilentSeeds) await waitForSeeds(sources)
   if (body.ifNeeded !== true) return withHint(serveChange(body, sources), body, sources)
   const deadline = monotonic() + CATCH_UP_TIMEOUT_MS
   let confirmedEpoch: number | undefined

@@ -1,59 +1,64 @@
 /** Observes the seeds that have not responded, behind which a ring may exist. */
 import { formatList } from '../../base/format-list.ts'
+import type { Millis } from '../../base/machine.ts'
 import { command, msg, setting } from '../../base/message.ts'
+import { judgeBootstrap } from '../../cluster/bootstrap-verdict.ts'
+import type { BootstrapCommand } from '../../cluster/ring-command.ts'
 import { isLiveMember } from '../../gossip/member-status.ts'
 import { createObstacle, type Obstacle } from '../joining/obstacle.ts'
+import { monotonic } from '../system/clock.ts'
 import type { ApiSources } from './sources.ts'
 
-/** The API returns this as JSON, so the field names and the code are frozen. */
-export interface SilentSeedsWarning {
-  readonly code: 'seeds-silent'
-  readonly what: string
-}
+/** Enough for a seed that has just started, and less than a client's timeout. */
+const WAIT_MS: Millis = 3000
+const POLL_MS: Millis = 100
 
-/** Warns if this agent has other seeds, and has met none of them. */
-export function warnOfSilentSeeds(sources: ApiSources): SilentSeedsWarning[] {
-  const seeds = listOtherSeeds(sources)
-  if (seeds.length === 0 || seeds.some(({ isMet }) => isMet)) return []
-  const what = `${describeSilence(seeds)}. If a ring exists there, this creates a second one, and the two never merge`
-  return [{ code: 'seeds-silent', what }]
-}
+type SeedSources = Pick<ApiSources, 'view' | 'listSeeds'>
 
 /** One seed that responds is not enough: two rebuilt hosts may be cut off together. */
-export function observeUnmetSeeds(sources: ApiSources): Obstacle[] {
-  const seeds = listOtherSeeds(sources)
-  if (seeds.every(({ silent }) => silent.length === 0)) return []
-  const ifNew = msg`Only if this cluster never had a ring, run ${command('cluster bootstrap')}, or start
-    this agent once with ${setting('new')} and without ${setting('seeds')}`
-  return [createObstacle('unmet-seed', describeSilence(seeds), 'Start those agents', ifNew)]
+export function observeUnmetSeeds(sources: SeedSources): Obstacle[] {
+  const silent = listSilentSeeds(sources)
+  if (silent.length === 0) return []
+  const what = `this agent has not met its ${silent.length === 1 ? 'seed' : 'seeds'} ${formatList(silent)}`
+  const ifNew = msg`Only if this cluster never had a ring, run
+    ${command('cluster bootstrap', '--ignore-silent-seeds')}, or start this agent once with
+    ${setting('new')} and without ${setting('seeds')}`
+  return [createObstacle('unmet-seed', what, 'Start those agents', ifNew)]
 }
 
-interface OtherSeed {
-  /** Whether any of its addresses has responded. */
-  readonly isMet: boolean
-  /** The addresses that have yet to respond, or the name if it has not resolved. */
-  readonly silent: readonly string[]
+/** Adds the fact that the node cannot observe: only its host knows the names behind the seeds. */
+export function withSilentSeeds(request: BootstrapCommand, sources: SeedSources): BootstrapCommand {
+  const facts = observeUnmetSeeds(sources).map(({ kind, what, steps }) => ({
+    kind,
+    what: String(what),
+    steps,
+  }))
+  return { ...request, facts: [...(request.facts ?? []), ...facts] }
 }
 
-function describeSilence(seeds: readonly OtherSeed[]): string {
-  const names = seeds.flatMap(({ silent }) => silent)
-  return `this agent has not met its ${names.length === 1 ? 'seed' : 'seeds'} ${formatList(names)}`
+/** Waits briefly while an operator's bootstrap would be refused for a silent seed. Decides nothing. */
+export async function waitForSeeds(sources: ApiSources): Promise<void> {
+  const deadline = monotonic() + WAIT_MS
+  const isHeld = (): boolean => {
+    const { current, votedDigest, bootstrapFacts = [] } = sources.ring()
+    if (current !== null || votedDigest !== '') return false
+    const facts = [...bootstrapFacts, ...observeUnmetSeeds(sources)]
+    return judgeBootstrap({ intent: 'operator' }, facts).reason?.kind === 'unmet-seed'
+  }
+  while (isHeld() && monotonic() < deadline) if (!(await sources.scope.sleep(POLL_MS))) return
 }
 
-/** Leaves out the addresses that lead to this agent. */
-function listOtherSeeds(sources: ApiSources): OtherSeed[] {
+/** Lists the addresses that have yet to respond, and the names that have not resolved. */
+function listSilentSeeds(sources: SeedSources): string[] {
   const { seeds, members } = sources.view()
   const own = seeds.filter(({ leadsTo }) => leadsTo === 'self')
   const met = [...seeds.filter(({ state }) => state === 'joined'), ...members.filter(isLiveMember)]
   const isMet = (address: string): boolean => met.some((each) => each.address === address)
-  return sources.listSeeds().flatMap(({ seed, addresses, problem }): OtherSeed[] => {
+  return sources.listSeeds().flatMap(({ seed, addresses, problem }) => {
     const others = addresses.filter((each) => own.every(({ address }) => address !== each))
-    if (others.length === 0) return problem === undefined ? [] : [{ isMet: false, silent: [seed] }]
+    if (others.length === 0) return problem === undefined ? [] : [seed]
     // A name may list each host under IPv4 and IPv6, of which the agents use only one.
     const families = [...Map.groupBy(others, (address) => address.startsWith('[')).values()]
-    const isComplete = families.some((family) => family.every(isMet))
-    return [
-      { isMet: others.some(isMet), silent: isComplete ? [] : others.filter((it) => !isMet(it)) },
-    ]
+    return families.some((family) => family.every(isMet)) ? [] : others.filter((it) => !isMet(it))
   })
 }

@@ -22,7 +22,7 @@ import { isBeyondLoopback } from '../health/unauthenticated-api.ts'
 import { isExplicitlySet } from '../configuration/origins.ts'
 import { createKeylessRingError } from './key-checks.ts'
 import { checkApplicationHost } from './application-host.ts'
-import { createObstacle, type Obstacle } from './obstacle.ts'
+import { createObstacle, findRefusal, type Obstacle } from './obstacle.ts'
 
 /**
  * The default for an agent with a key. Listening on all interfaces is safe, because traffic without
@@ -61,7 +61,7 @@ interface StoredNode {
 
 /** @throws {OperatorError} tokens.bootstrap, if a tie-breaker is told to bootstrap a ring */
 export function checkBootstrapHasTokens(configuration: Configuration): void {
-  if (configuration.tokens > 0 || (!configuration.new && configuration.expect === 0)) return
+  if (configuration.tokens > 0 || !findRefusal(configuration, [{ kind: 'tie-breaker' }])) return
   throw new OperatorError(
     'tokens.bootstrap',
     msg`A tie-breaker (${setting('tokens', 0)}) cannot bootstrap a ring.`,
@@ -78,7 +78,8 @@ export async function checkStandby(configuration: Configuration, address?: Addre
   const { standby, ephemeral, dataDir } = configuration
   if (!standby) return
   if (ephemeral) await checkApplicationHost(configuration, address)
-  if (!configuration.new || hasStoredRing(await readNodeManifest(dataDir))) return
+  if (!findRefusal(configuration, [{ kind: 'standby' }])) return
+  if (hasStoredRing(await readNodeManifest(dataDir))) return
   throw new OperatorError(
     'standby.conflict',
     msg`${setting('standby')} keeps this agent out of the ring, but with

@@ -32,22 +32,31 @@ export function createObstacle(
   return { kind, what, steps: createAdvice(...advice).steps }
 }
 
+/** Returns the fact for which the verdict refuses the bootstrap that these settings ask for. */
+export function findRefusal<Fact extends { readonly kind: FactKind }>(
+  { new: isNew, expect, ephemeral }: Configuration,
+  facts: readonly Fact[],
+): Fact | undefined {
+  if (!isNew && expect === 0) return undefined
+  const byExpect = expect === 1 ? 'alone' : 'together'
+  const request = { intent: isNew ? 'new' : byExpect, isEphemeral: ephemeral } as const
+  const { action, reason } = judgeBootstrap(request, facts)
+  return action === 'refuse' ? reason : undefined
+}
+
 /**
  * Ends the start of an agent without a ring if the verdict refuses it.
  *
  * @throws {OperatorError} new.replace, new.standing, new.again, application.unclear
  */
 export function checkNotRefused(
-  { new: isNew, expect, ephemeral }: Configuration,
+  configuration: Configuration,
   obstacles: readonly Obstacle[],
 ): void {
-  if (!isNew && expect === 0) return
-  const byExpect = expect === 1 ? 'alone' : 'together'
-  const request = { intent: isNew ? 'new' : byExpect, isEphemeral: ephemeral } as const
-  const { action, reason } = judgeBootstrap(request, obstacles)
-  if (action !== 'refuse' || reason === undefined) return
+  const reason = findRefusal(configuration, obstacles)
+  if (reason === undefined) return
   throw new OperatorError(
-    CODE_BY_KIND[reason.kind] ?? (isNew ? 'new.again' : 'application.unclear'),
+    CODE_BY_KIND[reason.kind] ?? (configuration.new ? 'new.again' : 'application.unclear'),
     msg`This agent could bootstrap a second ring, which would grant the same locks: ${reason.what}.`,
     reason.steps,
   )

@@ -7,6 +7,8 @@ import { join } from 'node:path'
 import { loadConfiguration } from '../../../src/agent/configuration/configuration.ts'
 import { readNodeManifest } from '../../../src/agent/disk/node-manifest.ts'
 import { silentLog, type Log } from '../../../src/agent/events/log.ts'
+import { errorCodes } from '../../../src/base/error-details.ts'
+import { Client } from '../../../src/client/index.ts'
 import { runAgent, type Agent } from '../../../src/compose/agent.ts'
 import { splitValidAddress } from '../../../src/agent/net/advertised-address.ts'
 import { freeAddress } from '../../harness/ports.ts'
@@ -19,9 +21,11 @@ const dataDir = join(base, 'first')
 const countMembers = (agent: Agent): number =>
   agent.node.status(agent.now()).epoch === null ? 0 : agent.ring().members.length
 
-async function requestBootstrap({ api }: Agent, ifNeeded = false): Promise<number> {
-  const body = JSON.stringify({ kind: 'found', ifNeeded })
-  return (await fetch(`http://${api}/v1/changes`, { method: 'POST', body })).status
+/** Returns the code of the refusal, if there is one. */
+function requestBootstrap({ api }: Agent, fields = {}): Promise<unknown> {
+  return new Client({ agents: api })
+    .change({ kind: 'found', ...fields })
+    .catch((error: unknown) => errorCodes(error)[0])
 }
 
 async function startWith(flags: object, env: Record<string, string>, file: string): Promise<Agent> {
@@ -67,8 +71,19 @@ test('with `expect` 1, an agent names its silent or unresolved seed, and waits f
   // Both are released at the same moment, and must form one ring.
   const seed = await start('late', { expect: 1, bind: late, seeds: [waiting.address] })
   await until(() => [waiting, seed].every((agent) => countMembers(agent) === 2))
-  await requestBootstrap(unresolved)
+  await requestBootstrap(unresolved, { ignoreSilentSeeds: true })
   await until(() => countMembers(unresolved) === 1)
+})
+
+test("an operator's bootstrap is refused at every entrance until each seed has responded", async () => {
+  const early = await start('early')
+  const late = await freeAddress()
+  const agent = await start('agent', { seeds: [early.address, late], api: '127.0.0.1:0' })
+  expect(await requestBootstrap(agent)).toBe('seed.silent')
+  expect(agent.command({ kind: 'found' })).toContain(late)
+  await start('late', { bind: late })
+  await until(async () => (await requestBootstrap(agent)) === undefined)
+  await until(() => countMembers(agent) === 3)
 })
 
 test('an ephemeral agent does not wait for its seeds, nor does one that is its own seed', async () => {
@@ -95,7 +110,7 @@ test('an agent waits while a member of its old ring hangs, until an emptied agen
   const control = await start('control', { expect: 1 })
   await until(() => countMembers(control) === 1)
   await once(hung.close(), 'close')
-  expect([countMembers(again), await requestBootstrap(again)]).toEqual([0, 409])
+  expect([countMembers(again), await requestBootstrap(again)]).toEqual([0, 'change.refused'])
   await start('emptied', { bind: member.address })
   await until(() => countMembers(again) === 1)
 })
@@ -104,10 +119,13 @@ test('a join token that names a ring refuses the operator, but does not hold `ex
   const first = await start('first', { new: true, api: '127.0.0.1:0' })
   await until(() => countMembers(first) === 1)
   const settings = { join: await first.joinToken(), api: '127.0.0.1:0' }
-  expect(await requestBootstrap(first, true)).toBeLessThan(300)
+  expect(await requestBootstrap(first, { ifNeeded: true })).toBeUndefined()
   await first.stop('now')
   const joiner = await start('joiner', settings)
-  expect([await requestBootstrap(joiner), await requestBootstrap(joiner, true)]).toEqual([409, 409])
+  for (const fields of [{}, { ifNeeded: true }, { ignoreSilentSeeds: true }])
+    expect(await requestBootstrap(joiner, fields)).toBe('change.refused')
+  expect(joiner.command({ kind: 'holdBootstrap', facts: [] })).toBeDefined()
+  expect(joiner.command({ kind: 'found', ignoreSilentSeeds: true })).toBeDefined()
   const ephemeral = await start('ephemeral', { ...settings, ephemeral: true, expect: 1 })
   await until(() => countMembers(ephemeral) === 1)
 })

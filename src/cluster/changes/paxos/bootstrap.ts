@@ -19,11 +19,16 @@ import {
   ringKeys,
   type BootstrapVote,
 } from '../wire/durable-ring.ts'
-import { judgeBootstrap, type BootstrapFact } from '../../bootstrap-verdict.ts'
+import {
+  judgeBootstrap,
+  type BootstrapFact,
+  type BootstrapIntent,
+} from '../../bootstrap-verdict.ts'
+import type { BootstrapCommand } from '../../ring-command.ts'
 import { createJoiningNode, type JoiningNode } from '../../change-request.ts'
 import type { Peers } from '../state/peers.ts'
 import { checkFirstRecordSize, createFirstRecord } from '../../plan/first-record.ts'
-import { rejectOperation, type OperationRejection } from '../../plan/step.ts'
+import type { OperationRejection } from '../../plan/step.ts'
 import type { RecordMember } from '../../record/record.ts'
 import { decodeRecord, type EncodedRecord } from '../../record/record-codec.ts'
 import { nextCount, sameBytes } from '../../record/fields.ts'
@@ -54,6 +59,11 @@ interface PendingReply {
   readonly isGranted: boolean
 }
 
+/** A fact that the node observes itself. The reports have its words. */
+export interface NodeFact {
+  readonly kind: 'known-ring' | 'remembered-ring' | 'vote' | 'tie-breaker' | 'standby'
+}
+
 export class RingBootstrap {
   private readonly self: HostId
   private readonly outbox: RingOutbox
@@ -61,8 +71,8 @@ export class RingBootstrap {
   private readonly timings: BootstrapTimings
   /** How many nodes bootstrap the cluster; 0 if this node is not configured to bootstrap. */
   private expectedNodes: number
-  /** Whether an operator has forced a bootstrap with the nodes that are up. */
-  private isForced = false
+  /** Set once an operator has forced a bootstrap with the nodes that are up. */
+  private forcedBy: BootstrapIntent | undefined
   /** The setting `expect`. */
   private readonly expect: number
   /** What the node's host has observed of rings that gossip has not seen. */
@@ -112,6 +122,10 @@ export class RingBootstrap {
     return this.vote.value
   }
 
+  private get isForced(): boolean {
+    return this.forcedBy !== undefined
+  }
+
   get wakeAt(): Millis {
     return this.nextRoundAt
   }
@@ -128,21 +142,23 @@ export class RingBootstrap {
     return this.vote.value.record.members.some(isLost)
   }
 
+  /** Returns the fact for which the verdict refuses an operator's command, if there is one. */
+  findRefusal(command: BootstrapCommand): BootstrapFact | NodeFact | undefined {
+    return this.judge([...this.listFacts(), ...(command.facts ?? [])], getIntent(command)).reason
+  }
+
   /**
-   * Bootstraps with all nodes that are up and have no record, on an operator's command.
-   * @returns the reason if that is not possible
+   * Bootstraps with all nodes that are up and have no record, on an operator's command. Like any
+   * bootstrap, it waits while the verdict has a reason against it.
+   * @returns the reason if their tokens do not fit into one record
    */
-  force(): OperationRejection | undefined {
-    if (this.peers.identity(this.self)?.tokenCount === 0)
-      return rejectOperation('a tie-breaker cannot bootstrap a ring', 'Use a node with tokens.')
-    if (this.peers.hasStandbySetting(this.self))
-      return rejectOperation('a standby agent cannot bootstrap a ring', 'Use another node.')
+  force(command: BootstrapCommand): OperationRejection | undefined {
     const initialMembers = this.listPresentNodes().filter(
       (id) => this.peers.get(id)?.ring === undefined,
     )
     const sizeRejection = checkFirstRecordSize(this.toJoiningNodes(initialMembers))
     if (sizeRejection !== undefined) return sizeRejection
-    this.isForced = true
+    this.forcedBy = getIntent(command)
     this.expectedNodes = initialMembers.length
     this.membersFingerprint = ''
     return undefined
@@ -364,7 +380,7 @@ export class RingBootstrap {
       ? this.listPresentNodes()
       : [...this.peers.getBootstrapCandidates().keys()]
     const waiting = candidates.filter((hostId) => this.isReadyToBootstrap(hostId))
-    if (waiting.length < this.expectedNodes || !(this.isForced || this.mayBootstrap())) return []
+    if (waiting.length < this.expectedNodes || !this.mayBootstrap()) return []
     const first = waiting.sort().slice(0, this.expectedNodes)
     if (!this.isForced || first.includes(this.self)) return first
     // More nodes may have appeared since the operator's command. Only this node received the
@@ -379,27 +395,41 @@ export class RingBootstrap {
 
   /** The host's fact for which this node's own bootstrap waits. */
   get hostReason(): BootstrapFact | undefined {
-    return this.expect === 0 ? undefined : this.judge(this.hostFacts).reason
+    if (this.expectedNodes === 0) return undefined
+    return this.judge(this.hostFacts, this.forcedBy).reason
   }
 
   private mayBootstrap(): boolean {
-    const { peers, evidence } = this
-    const facts: Pick<BootstrapFact, 'kind'>[] = [...this.hostFacts]
-    if ([...peers.listRecordHolders()].some(({ hostId }) => peers.isPresent(hostId)))
-      facts.push({ kind: 'known-ring' })
-    if (evidence.isRingDurable) facts.push({ kind: 'remembered-ring' })
-    return this.judge(facts).action === 'bootstrap'
+    return this.judge(this.listFacts(), this.forcedBy).action === 'bootstrap'
   }
 
-  private judge<Fact extends Pick<BootstrapFact, 'kind'>>(facts: readonly Fact[]) {
-    const intent = this.expect === 1 ? 'alone' : 'together'
+  private judge<Fact extends Pick<BootstrapFact, 'kind'>>(
+    facts: readonly Fact[],
+    intent: BootstrapIntent = this.expect === 1 ? 'alone' : 'together',
+  ) {
     return judgeBootstrap({ intent, isEphemeral: this.peers.isEphemeral(this.self) }, facts)
   }
 
-  /** Omits gossip-only members, tie-breakers and standby agents, which never bootstrap. */
+  private listFacts(): (BootstrapFact | NodeFact)[] {
+    const { peers, evidence } = this
+    const facts: (BootstrapFact | NodeFact)[] = [...this.hostFacts, ...this.observeRole(this.self)]
+    if ([...peers.listRecordHolders()].some(({ hostId }) => peers.isPresent(hostId)))
+      facts.push({ kind: 'known-ring' })
+    if (evidence.isRingDurable) facts.push({ kind: 'remembered-ring' })
+    if (this.vote.value !== null) facts.push({ kind: 'vote' })
+    return facts
+  }
+
+  /** To this class, a gossip-only member is a tie-breaker too. */
+  private observeRole(hostId: HostId): NodeFact[] {
+    if (this.peers.identity(hostId)?.tokenCount === 0) return [{ kind: 'tie-breaker' }]
+    return this.peers.hasStandbySetting(hostId) ? [{ kind: 'standby' }] : []
+  }
+
+  /** Omits the nodes whose role keeps them from bootstrapping. */
   private listPresentNodes(): HostId[] {
-    const agents = [...this.peers.present()].filter(({ tokenCount }) => tokenCount > 0)
-    return agents.map(({ hostId }) => hostId).filter((id) => !this.peers.hasStandbySetting(id))
+    const present = [...this.peers.present()].map(({ hostId }) => hostId)
+    return present.filter((hostId) => this.observeRole(hostId).length === 0)
   }
 
   private isReadyToBootstrap(hostId: HostId): boolean {
@@ -440,4 +470,8 @@ export class RingBootstrap {
     this.outbox.emit({ kind: 'ring.refused', wish: 'found', reason, steps })
     return sizeRejection
   }
+}
+
+function getIntent({ ignoreSilentSeeds }: BootstrapCommand): BootstrapIntent {
+  return ignoreSilentSeeds === true ? 'override' : 'operator'
 }

@@ -165,7 +165,9 @@ export async function bootstrapIfNeeded(dir: string, { epoch }: ClusterStatus): 
   const [first] = listRunningAgents(dir)
   if (epoch !== null || first === undefined) return epoch !== null
   try {
-    await callAgent(parseApiUrl(first.api), 'POST /v1/changes', { body: { kind: 'found' } })
+    // All started agents have met. A seed may also be an agent that a larger cluster has left here.
+    const body = { kind: 'found', ignoreSilentSeeds: true } as const
+    await callAgent(parseApiUrl(first.api), 'POST /v1/changes', { body })
     return true
   } catch (error) {
     if (error instanceof CommandFailure) return false
