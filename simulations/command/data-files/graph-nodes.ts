@@ -6,11 +6,14 @@ import { Graph, type Edge } from '../../engine/graph.ts'
 import { nodeName } from '../../scenarios/built-in/cluster.ts'
 import { MAX_LIGHT_NODES } from '../../scenarios/built-in/named.ts'
 import { parseEdgeList, type EdgeList } from './edge-list.ts'
+import type { EdgeFormat } from './edge-readings.ts'
 import { describeRenaming, refuseLine, toDistinctNames, toName } from './lines.ts'
 
 export interface FileGraph {
   /** The names of the scenario's nodes, in their order. */
   readonly names: readonly string[]
+  /** What the file calls each of them. A node without edges has its name. */
+  readonly labels: readonly string[]
   readonly edges: readonly Edge[]
   /** What was read, in sentences. */
   readonly notes: readonly string[]
@@ -28,11 +31,15 @@ const MAX_LISTED_COMPONENTS = 5
  * @param given the names that the scenario lists, or its count of nodes, or neither
  * @throws {TypeError} if the text is no list of edges, or does not fit those nodes
  */
-export function parseGraph(text: string, given: readonly string[] | number | undefined): FileGraph {
+export function parseGraph(
+  text: string,
+  given: readonly string[] | number | undefined,
+  format: EdgeFormat = {},
+): FileGraph {
   const planned =
     typeof given === 'number' ? Array.from({ length: given }, (_, i) => nodeName(i)) : (given ?? [])
   const known = new Set(planned)
-  const list = parseEdgeList(text, (id) => known.has(id))
+  const list = parseEdgeList(text, format, (id) => known.has(id))
   const { names, positions } =
     typeof given === 'object' ? assignToListed(list, given) : assignToCounted(list, planned)
   const written = list.edges.map(([one, other]): Edge => [at(positions, one), at(positions, other)])
@@ -44,14 +51,21 @@ export function parseGraph(text: string, given: readonly string[] | number | und
     ...(dropped > 0
       ? [`Loops and repeated edges, on ${formatCount(dropped, 'line')}, add nothing.`]
       : []),
-    ...(list.titles ? [`The nodes are in the columns ${list.titles.join(' and ')}.`] : []),
+    `The nodes are in the columns ${list.columns.join(' and ')}, and the first edge joins ${at(
+      list.edges,
+      0,
+    )
+      .map((end) => at(list.ids, end))
+      .join(' and ')}.`,
     ...(list.hasAttributes ? ['Weights and other attributes are ignored.'] : []),
     ...describeRenaming(
       list.ids,
       positions.map((position) => at(names, position)),
     ),
   ]
-  return { names, edges, notes }
+  const labels = [...names]
+  for (const [i, id] of list.ids.entries()) labels[at(positions, i)] = id
+  return { names, labels, edges, notes }
 }
 
 /**

@@ -9,13 +9,17 @@ export interface Line {
   readonly text: string
 }
 
-/** A space stands for any run of whitespace. */
-export type Delimiter = ',' | '\t' | ';' | ' '
+/** By their names in a scenario. */
+export const SEPARATORS = ['tab', 'semicolon', 'bar', 'comma', 'whitespace'] as const
+export type Separator = (typeof SEPARATORS)[number]
+const CHARACTERS = { tab: '\t', semicolon: ';', bar: '|', comma: ',', whitespace: ' ' }
 
-export const NUMBER = /^[+-]?(?:\d+[.,]?\d*|\.\d+)(?:e[+-]?\d+)?$/i
+export const NUMBER = /^[+-]?(?:\d+(?:[.,]\d*)?|\.\d+)(?:e[+-]?\d+)?$/i
 
 /** A comment, a row without values, or the line in which a spreadsheet names its delimiter. */
-const SKIPPED_LINE = /^\s*[#%]|^[\s,;]*$|^sep=.$/
+const SKIPPED_LINE = /^\s*[#%]|^[\s,;|]*$|^sep=.$/
+/** What a spreadsheet writes for a failed formula. It begins no comment. */
+export const ERROR_CELL = /^#(?:N\/A\b|[A-Z/0]{3,6}[!?](?=$|[\s,;|]))/
 const MAX_QUOTED_LETTERS = 60
 const MAX_NAME_LETTERS = 64
 
@@ -33,25 +37,29 @@ export function* readLines(text: string): Generator<Line> {
     const found = text.indexOf('\n', start)
     const end = found < 0 ? text.length : found
     const line = text.slice(start, end)
-    if (!SKIPPED_LINE.test(line)) yield { number, text: line }
+    if (!SKIPPED_LINE.test(line) || ERROR_CELL.test(line)) yield { number, text: line }
     start = end + 1
   }
 }
 
 /** Returns the cells without their quotes and padding; undefined if a quote is not closed. */
-export function splitCells(text: string, delimiter: Delimiter): string[] | undefined {
+export function splitCells(text: string, separator: Separator): string[] | undefined {
   // The library takes a quote for the start of a cell only directly after a delimiter.
   const unpadded =
-    delimiter === ' '
+    separator === 'whitespace'
       ? text.trim().replaceAll(/\s+/g, ' ')
-      : text.replaceAll(/(?<=^|[,;\t]) +"/g, '"').replaceAll(/" +(?=$|[,;\t])/g, '"')
-  return parseCsv(unpadded, delimiter)[0]?.map((cell) => cell.trim())
+      : text.replaceAll(/(?<=^|[,;|\t]) +"/g, '"').replaceAll(/" +(?=$|[,;|\t])/g, '"')
+  return parseCsv(unpadded, CHARACTERS[separator])[0]?.map((cell) => cell.trim())
 }
 
 /** Returns an error that quotes the line. */
 export function refuseLine({ number, text }: Line, why: string): TypeError {
+  return new TypeError(`line ${number} (${shorten(text)}): ${why}`)
+}
+
+export function shorten(text: string): string {
   const shown = truncateText(text, MAX_QUOTED_LETTERS)
-  return new TypeError(`line ${number} (${shown}${shown === text ? '' : '...'}): ${why}`)
+  return shown === text ? text : `${shown}...`
 }
 
 /** Replaces what the name of a node or datacenter cannot have: `São Paulo` becomes `Sao-Paulo`. */

@@ -1,7 +1,9 @@
 /** Finds the names and the cells of a square table of times, however it was saved. */
 import { at } from '../../../src/base/assert.ts'
+import { formatList } from '../../../src/base/format-list.ts'
 import { formatCount } from '../../../src/base/quantity.ts'
-import { readLines, refuseLine, splitCells, toName, type Delimiter, type Line } from './lines.ts'
+import { readLines, refuseLine, SEPARATORS, splitCells, toName } from './lines.ts'
+import type { Line, Separator } from './lines.ts'
 
 export interface MatrixRow {
   readonly line: Line
@@ -18,7 +20,6 @@ export interface MatrixTable {
 /** What data sets write for a time that was not measured. */
 export const NOT_MEASURED = /^(?:-|#?N\/?A|NaN)$/i
 
-const DELIMITERS: readonly Delimiter[] = [',', '\t', ';', ' ']
 const ACCEPTED_FORM =
   'Write one line for each site, with one time for each site. Names go into the first line and ' +
   'the first column, as in ",a,b" above "a,0,5" and "b,5,0"'
@@ -28,8 +29,9 @@ function isTime(cell: string): boolean {
 }
 
 /** @throws {TypeError} if the text is no square table, or is ambiguous */
-export function parseMatrixTable(text: string): MatrixTable {
-  const rows = splitRows([...readLines(text)])
+export function parseMatrixTable(text: string, separator?: Separator): MatrixTable {
+  const lines = [...readLines(text)]
+  const rows = splitRows(lines, separator ?? findSeparator(lines))
   const [head, ...body] = rows
   if (head === undefined) throw new TypeError(`it has no times. ${ACCEPTED_FORM}`)
   const width = at(rows, rows.length - 1).cells.length
@@ -64,16 +66,19 @@ export function parseMatrixTable(text: string): MatrixTable {
   )
 }
 
-function splitRows(lines: readonly Line[]): MatrixRow[] {
-  // A name may contain the other delimiters, and a time a comma, so the one wins that yields most times.
+/** A name may contain other separators, and a time a comma. Only the one that yields most times can fit. */
+function findSeparator(lines: readonly Line[]): Separator {
   const samples = [...lines.slice(0, 2), ...lines.slice(-1)]
-  const scores = DELIMITERS.map(
+  const scores = SEPARATORS.map(
     (each) =>
       samples.flatMap(({ text }) => splitCells(text, each)?.slice(1) ?? []).filter(isTime).length,
   )
-  const delimiter = at(DELIMITERS, scores.indexOf(Math.max(...scores)))
+  return at(SEPARATORS, scores.indexOf(Math.max(...scores)))
+}
+
+function splitRows(lines: readonly Line[], separator: Separator): MatrixRow[] {
   const rows = lines.map((line) => {
-    const cells = splitCells(line.text, delimiter)
+    const cells = splitCells(line.text, separator)
     if (cells === undefined) throw refuseLine(line, 'a quote is not closed')
     return { line, cells }
   })
@@ -131,11 +136,15 @@ function matchRows(head: MatrixRow, body: readonly MatrixRow[]): MatrixTable {
     const label = at(row.cells, 0)
     const index = labels.includes(label) ? labels.indexOf(label) : names.indexOf(toName(label))
     const isUnique = labels.includes(label) || index === names.lastIndexOf(toName(label))
-    if (index < 0 || !isUnique || rows[index] !== undefined)
+    if (index < 0 || !isUnique || rows[index] !== undefined) {
+      const begun = new Set(body.map(({ cells }) => toName(at(cells, 0))))
+      const lacking = labels.filter((each) => !begun.has(toName(each)))
       throw refuseLine(
         row.line,
-        `it must begin with a name from line ${head.line.number} that no other line begins with. ${ACCEPTED_FORM}`,
+        `it must begin with a name from line ${head.line.number} that no other line begins with. ` +
+          (lacking.length > 0 ? `No line begins with ${formatList(lacking, 'or')}` : ACCEPTED_FORM),
       )
+    }
     rows[index] = dropFirstCell(row)
   }
   return { labels, rows }

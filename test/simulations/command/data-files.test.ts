@@ -20,7 +20,7 @@ describe('a file of edges', () => {
     ['', (a, b) => `${a}.0,${b}.0,0.5`],
     ['', (a, b) => `${a.toExponential(18)} ${b.toExponential(18)}`],
     ['# Nodes: 9\n# FromNodeId\tToNodeId\n', (a, b) => `${a}\t${b}`],
-    ['% sym unweighted\n', (a, b) => `  ${a}   ${b}  1 1700000000`],
+    ['% sym unweighted\n', (a, b) => `  ${a}   ${b}  0.5 1700000000`],
     ['Source,Target,Type\n', (a, b) => `${a},${b},Undirected`],
     ['"","from","to"\n', (a, b) => `"99", "${a}", "${b}"`],
     ['sep=;\nwer;wen;wie oft\n;;\n', (a, b) => `${a};${b};0,5`],
@@ -71,6 +71,9 @@ describe('a file of edges', () => {
     ['1 2\n2 3\n3 t', ['1', '2', '3', 't'], '1 2 3 t: 1~2 2~3 3~t'],
     ['1 2 {}\n2 3 {}\n3 Total {}', undefined, '1 2 3 Total: 1~2 2~3 3~Total'],
     ['a,b,1\nb,c,2\nc,d,inf', undefined, 'a b c d: a~b b~c c~d'],
+    ['1 2 0,5', undefined, '1 2: 1~2'],
+    ['1,2 # first\n2,3,,', undefined, '1 2 3: 1~2 2~3'],
+    ['1.001E+03,2\n1001,３', undefined, '2 3 1001: 2~1001 3~1001'],
     ['a a\na b', undefined, 'a b: a~b'],
     ['from,to,tags\nAnn,Bob,work;sport', undefined, 'Ann Bob: Ann~Bob'],
     ['a b\nb sum\nb c', undefined, 'a b c sum: a~b b~c b~sum'],
@@ -89,7 +92,9 @@ describe('a file of edges', () => {
     [',a,b,c\na,0,2,3\nb,2,0,0\nc,3,0,0', /^line 1/],
     ['Ann Lee Bob {}', /^line 1/],
     ['Ann Lee Bob', /^line 1/],
-    ['1 2 0,5', /^line 1/],
+    ['1 2\n2,3', /^line 2/],
+    ['{"links": [{"source": 0, "target": 1}]}', /JSON/],
+    ['[[0, 1], [1, 2]]', /JSON/],
     ['1,2\n"3,4', /^line 2/],
     ['My graph\nsource,target\na,b', /^line 2/],
     ['person1,person2\nAnn,Bob\nBob,Cy', /^line 1/],
@@ -112,15 +117,17 @@ describe('a file of edges', () => {
     ['Ann,Bob\nBob,Cy\nTotal,2', 3],
     ['1,2\n2,NA\n3,NA\n3,4\n4,5', 2],
     ['(1, 2)\n(2, 3)', 1],
+    ['a,b\n#N/A,b\nb,c', 2],
+    ['1,2\n#DIV/0!,3', 2],
   ])('%j is refused at line %d, which would add a node', (text, line) => {
     expect(() => read(text)).toThrow(new RegExp(`^line ${line} `))
   })
 
-  test('is described by its nodes, edges and components, and by what was dropped or renamed', () => {
+  test('is described by its nodes, edges and components, its columns and first edge, and what was dropped or renamed', () => {
     const describeFile = (text: string) => parseGraph(text, undefined).notes
-    expect(listNumbers(describeFile('1 2\n2 3\n4 5\n6 7\n2 1'))).toBe('7 4 3 3 2 2 1')
-    expect([describeFile('1 2').length, describeFile('1 2 0.5').length]).toEqual([1, 2])
-    expect(describeFile('New York,Bonn').join()).toContain('New-York')
+    expect(listNumbers(describeFile('1 2\n2 3\n4 5\n6 7\n2 1'))).toBe('7 4 3 3 2 2 1 1 2 1 2')
+    expect([describeFile('1 2').length, describeFile('1 2 0.5').length]).toEqual([2, 3])
+    expect(describeFile('New York,Bonn\nBonn,Ulm').join()).toContain('New-York')
   })
 
   test('may have many words among its numbers', () => {
@@ -159,13 +166,14 @@ describe('a matrix', () => {
     const variants = [
       text,
       text.replaceAll(',', '\t'),
+      text.replaceAll(',', '|'),
       text.replaceAll(',', ' ; ').replaceAll('.', ','),
       text.replaceAll(/(?<=.)$/gm, ','),
       text.replaceAll(/[^,\n]+/g, ' "$&"'),
       ...(/^,|,,|,$/m.test(text) ? [] : [text.replaceAll(',', '   ')]),
     ]
     for (const variant of variants) {
-      const matrix = parseLatencyMatrix(variant, false)
+      const matrix = parseLatencyMatrix(variant)
       expect([variant, matrix.sites.join(' '), matrix.delays]).toEqual([variant, sites, DELAYS])
     }
   })
@@ -176,16 +184,31 @@ describe('a matrix', () => {
     ['0', 'NA', undefined],
     ['', '', undefined],
   ])('with %j opposite %j has the delay %s', (own, opposite, expected) => {
-    const { delays } = parseLatencyMatrix(`,a,b\na,3,${own}\nb,${opposite},0`, false)
+    const { delays } = parseLatencyMatrix(`,a,b\na,3,${own}\nb,${opposite},0`)
     expect(delays).toEqual([
       [3, expected],
       [expected, undefined],
     ])
   })
 
-  test('is described by its sites, its missing cells, those filled, and its links of 0 ms', () => {
-    const { notes } = parseLatencyMatrix(',a,b,c,d\na,,0,7,7\nb,0,,7,7\nc,7,NA,,\nd,0,7,,', false)
-    expect(listNumbers(notes)).toBe('4 4 2 0 1')
+  test.each([
+    ['s', '0.25'],
+    ['us', '250000'],
+  ] as const)('in the unit %s is converted', (unit, time) => {
+    expect(parseLatencyMatrix(`0,${time}\n0,0`, { unit }).delays[0]).toEqual([undefined, 250])
+  })
+
+  test('is refused if the named separator does not fit', () => {
+    expect(() => parseLatencyMatrix(PLAIN, { separator: 'tab' })).toThrow(/^line 1 /)
+  })
+
+  test('with a site that is only a line and one that is only a column names both', () => {
+    expect(() => parseLatencyMatrix(',a,Isle\na,0,1\nVale,1,0')).toThrow(/Vale.*Isle/)
+  })
+
+  test('is described by its sites, its missing cells, those filled, its links of 0 ms, and its delays', () => {
+    const { notes } = parseLatencyMatrix(',a,b,c,d\na,,0,7,7\nb,0,,7,7\nc,7,NA,,\nd,0,7,,')
+    expect(listNumbers(notes)).toBe('4 4 2 0 1 0 7 7')
   })
 
   test.each([
@@ -199,6 +222,6 @@ describe('a matrix', () => {
     [',a,b\na,0\nb,1,0', 2],
     ['\ta\tb\na\t0\t1,250\nb\t7\t0', 2],
   ])('%j is refused with line %d', (text, line) => {
-    expect(() => parseLatencyMatrix(text, false)).toThrow(new RegExp(`^line ${line} `))
+    expect(() => parseLatencyMatrix(text)).toThrow(new RegExp(`^line ${line} `))
   })
 })

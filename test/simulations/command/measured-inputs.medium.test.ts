@@ -39,7 +39,7 @@ links: [{ from: [n2], to: [n3], link: { delay: { kind: constant, of: 7 } } }]`,
   expect(delay(0, 3)).toEqual(FAULT_FREE_LINK.delay)
 })
 
-test.each(['n1 n2\n# none\nn2,n3\n', '0 1\n1 2\n', '1\t2\n2\t3'])('%j is a line', async (data) => {
+test.each(['n1 n2\n# none\nn2 n3\n', '0 1\n1 2\n', '1\t2\n2\t3'])('%j is a line', async (data) => {
   const { graph } = await read('nodes: 3\ngraph: { kind: edges, file: data }', data)
   expect(graph).toEqual({
     kind: 'edges',
@@ -63,6 +63,35 @@ steps: [{ at: 0, fault: { kind: crash, nodes: [10, rack2] } }]`,
     '10 rack1',
   ])
   expect(steps[0]?.fault).toEqual({ kind: 'crash', nodes: ['10', '7'] })
+})
+
+async function place(edges: string, sites: string, nodes = ''): Promise<string> {
+  const labels = sites.split(',')
+  const rows = labels.map((site) =>
+    [site, ...labels.map((other) => (other === site ? 0 : 5))].join(),
+  )
+  writeFileSync(join(folder, 'sites'), `,${sites}\n${rows.join('\n')}`)
+  const yaml = `graph: { kind: edges, file: data }\nlatencies: { file: sites }\n${nodes}`
+  return (await read(yaml, edges)).nodes.map(({ name, dc }) => `${name}@${dc}`).join(' ')
+}
+
+test.each([
+  ['Oslo Lima', 'Oslo,Accra,Lima', '', 'Lima@Lima Oslo@Oslo'],
+  ['sao_paulo oslo', 'São Paulo,Oslo', '', 'oslo@Oslo sao_paulo@Sao-Paulo'],
+  ['大阪 東京', '東京,大阪', '', 'node1@site2 node2@site1'],
+  ['Oslo Lima', 'north,south', '', 'Lima@north Oslo@south'],
+  ['1 2', '2,1', '', '1@1 2@2'],
+  ['1 2', '0,1,2', '', '1@0 2@1'],
+  ['Oslo Lima', 'Oslo,Accra', 'nodes: { dcs: [Oslo, Accra] }', 'Lima@Oslo Oslo@Accra'],
+])(
+  'the nodes %j beside the sites %j and %j are placed as %s',
+  async (edges, sites, nodes, places) => {
+    expect(await place(edges, sites, nodes)).toBe(places)
+  },
+)
+
+test('nodes of which only some are named like sites are refused', async () => {
+  await expect(place('Oslo Lima', 'Oslo,Accra')).rejects.toThrow(/Lima.*dcs: \[Oslo, Accra\]/)
 })
 
 test('thousands of aliases are read', async () => {

@@ -1,0 +1,244 @@
+/**
+ * Decides how a file of edges is read: at which separator, and from which two columns. The scenario
+ * may say so. Otherwise exactly one reading must be plausible.
+ */
+import { at } from '../../../src/base/assert.ts'
+import { ACCEPTED_FORM, findHeader, findTitledColumns, isId, readRows } from './edge-rows.ts'
+import type { IsNode, Row } from './edge-rows.ts'
+import { NUMBER, refuseLine, SEPARATORS, shorten, type Separator } from './lines.ts'
+
+/** What a scenario says about its file. */
+export interface EdgeFormat {
+  readonly separator?: Separator
+  /** Titles, or numbers from 1. */
+  readonly columns?: readonly (string | number)[]
+}
+
+type Pair = readonly [number, number]
+
+export interface Reading {
+  readonly separator: Separator
+  readonly header: Row | undefined
+  /** The row of the first edge. */
+  readonly first: Row
+  readonly columns: Pair
+}
+
+/** The file as one separator splits it, up to the first line that does not fit. */
+interface Table {
+  readonly readings: readonly Reading[]
+  /** Whether a node is in both columns of a reading, as in all but bipartite graphs. */
+  readonly isLinked: boolean
+  readonly hasSpacesInNames: boolean
+  readonly rowCount: number
+  readonly misfit: TypeError | undefined
+}
+
+interface Column {
+  readonly index: number
+  readonly cells: Set<string>
+}
+
+/** Later columns hold nodes only if their titles or the scenario say so. */
+const MAX_COMPARED_COLUMNS = 6
+
+/** @throws {TypeError} unless exactly one reading is plausible */
+export function chooseReading(text: string, format: EdgeFormat, isNode: IsNode): Reading {
+  const tables: Table[] = []
+  for (const separator of format.separator ? [format.separator] : SEPARATORS) {
+    // Whitespace could only repeat such a reading, or put a separator into its names.
+    if (separator === 'whitespace' && tables.some(isPlainTsv)) break
+    tables.push(surveyTable(text, separator, format, isNode))
+  }
+  // A wrong separator leaves different parts of the names in the two columns. But the words of
+  // names recur by chance, so whitespace alone rules out no other separator that fits.
+  const linked = tables.filter(({ isLinked }) => isLinked)
+  const isOpen = linked.every(
+    ({ readings, misfit }) => readings[0]?.separator === 'whitespace' && !misfit,
+  )
+  const plausible = isOpen ? tables : linked
+  const fitting = plausible.filter(({ misfit }) => misfit === undefined)
+  const tidy = fitting.filter(
+    ({ readings }) => readings.length > 0 && readings.every((each) => isTidy(each, isNode)),
+  )
+  const readings = (tidy.length > 0 ? tidy : fitting).flatMap((table) => table.readings)
+  if (readings.length > 1) throw refuseReadings(readings)
+  const [reading] = readings
+  if (reading !== undefined) return reading
+  const [furthest] = plausible.toSorted((one, other) => other.rowCount - one.rowCount)
+  throw furthest?.misfit ?? new TypeError(`it has no edges. ${ACCEPTED_FORM}`)
+}
+
+/** A wrong separator also cuts through quotes, and leaves the right one in the cells. */
+function isTidy({ first: { cells }, columns }: Reading, isNode: IsNode): boolean {
+  return (
+    columns.every((column) => isId(cells[column] ?? '', isNode)) &&
+    !cells.some((cell) => /^"|\t/.test(cell))
+  )
+}
+
+function isPlainTsv({ readings, misfit, hasSpacesInNames }: Table): boolean {
+  return readings[0]?.separator === 'tab' && misfit === undefined && !hasSpacesInNames
+}
+
+function refuseReadings(readings: readonly Reading[]): TypeError {
+  const hasSeparators = new Set(readings.map(({ separator }) => separator)).size > 1
+  const choices = readings.map(({ separator, first, columns }) => {
+    const fields = `${hasSeparators ? `separator: ${separator}, ` : ''}columns: [${columns.map((column) => column + 1).join(', ')}]`
+    const ends = columns.map((column) => shorten(at(first.cells, column)))
+    return `"${fields}" if it joins ${ends.join(' and ')}`
+  })
+  return refuseLine(
+    at(readings, 0).first.line,
+    `the file has ${readings.length} readings. Add to the scenario's graph ${choices.join('; or ')}`,
+  )
+}
+
+function surveyTable(
+  text: string,
+  separator: Separator,
+  format: EdgeFormat,
+  isNode: IsNode,
+): Table {
+  const titles = format.columns?.filter((column) => typeof column === 'string') ?? []
+  const header = findHeader(text, separator, titles, isNode)
+  const [first] = readRows(text, separator, header)
+  const top = header ?? first
+  const empty = { readings: [], isLinked: false, hasSpacesInNames: false }
+  if (top === undefined || first === undefined) return { ...empty, rowCount: 1, misfit: undefined }
+  const named = findNamedColumns(text, top, header !== undefined, format)
+  // Of the separators that do not fit, the one that reads most lines explains the refusal best.
+  let rowCount = top.cells.length < 2 ? -1 : 0
+  if (named instanceof TypeError) return { ...empty, rowCount, misfit: named }
+  const columns = (named ?? listCandidates(top, header)).map((index) => ({
+    index,
+    cells: new Set<string>(),
+  }))
+  const mayHaveWords = separator !== 'whitespace' || named !== undefined
+  let misfit: TypeError | undefined
+  for (const row of readRows(text, separator, header)) {
+    misfit ??= mayHaveWords || header ? undefined : refuseWords(row)
+    const wrongCount = refuseCellCount(row, top, header !== undefined)
+    misfit ??= wrongCount
+    if (wrongCount !== undefined) break
+    if (misfit === undefined) rowCount++
+    for (const { index, cells } of columns) cells.add(row.cells[index] ?? '')
+  }
+  if (
+    misfit === undefined &&
+    !named &&
+    isAdjacencyMatrix(readRows(text, separator, header), top, rowCount)
+  )
+    misfit = refuseLine(top.line, `the file looks like an adjacency matrix. ${ACCEPTED_FORM}`)
+  const pairs = listPlausiblePairs(columns)
+  return {
+    readings: pairs.map(([one, other]) => ({
+      separator,
+      header,
+      first,
+      columns: [one.index, other.index],
+    })),
+    isLinked: pairs.some(([one, other]) => !one.cells.isDisjointFrom(other.cells)),
+    hasSpacesInNames: pairs
+      .flat()
+      .some(({ cells }) => cells.values().some((cell) => cell.includes(' '))),
+    rowCount,
+    misfit,
+  }
+}
+
+/** Returns the columns that the scenario names, or the header, or a comment above the edges as SNAP's. */
+function findNamedColumns(
+  text: string,
+  { line, cells }: Row,
+  isHeader: boolean,
+  { columns }: EdgeFormat,
+): Pair | TypeError | undefined {
+  if (columns === undefined) {
+    if (isHeader) return findTitledColumns(cells)
+    const above = text.split('\n', line.number - 1).at(-1) ?? ''
+    const words = above.match(/[^#%\s,;|]+/g) ?? []
+    return words.length === cells.length ? findTitledColumns(words) : undefined
+  }
+  const [one = -1, other = -1] = columns.map((column) =>
+    typeof column === 'string' ? cells.indexOf(column) : column <= cells.length ? column - 1 : -1,
+  )
+  return one < 0 || other < 0 || one === other
+    ? refuseLine(line, `it does not have the two columns ${columns.join(' and ')}`)
+    : [one, other]
+}
+
+/** Row numbers have no title, and weights have theirs. */
+function listCandidates({ cells }: Row, header: Row | undefined): number[] {
+  const all = [...cells.keys()].slice(0, MAX_COMPARED_COLUMNS)
+  const others = all.filter((index) => !header || !/^(?:weight)?$/i.test(at(cells, index)))
+  return others.length < 2 ? all : others
+}
+
+/**
+ * The first two columns are always plausible. So are two others of one kind, unless only the first
+ * two have a word in common. Fractions and negative numbers are amounts.
+ */
+function listPlausiblePairs(columns: readonly Column[]): (readonly [Column, Column])[] {
+  const [first, second] = columns
+  if (first === undefined || second === undefined) return []
+  if (columns.length === 2) return [[first, second]]
+  const kinds = columns.map(({ cells }) => classify(cells))
+  const joinsWords = kinds[0] === 'words' && !first.cells.isDisjointFrom(second.cells)
+  return columns.flatMap((one, i) =>
+    columns.flatMap((other, j) => {
+      if (j <= i) return []
+      const isAlike = kinds[i] === kinds[j] && kinds[i] !== 'amounts'
+      const isShared = !one.cells.isDisjointFrom(other.cells)
+      const isPlausible = j === 1 || (isAlike && (isShared || (j === i + 1 && !joinsWords)))
+      return isPlausible ? [[one, other] as const] : []
+    }),
+  )
+}
+
+/** `1.0` beside `1` is a weight, but NumPy writes all columns like that. */
+function classify(cells: ReadonlySet<string>): 'words' | 'amounts' | 'integers' | 'floats' {
+  const numbers = [...cells].filter((cell) => NUMBER.test(cell))
+  if (2 * numbers.length <= cells.size) return 'words'
+  if (numbers.every((cell) => /^\d+$/.test(cell))) return 'integers'
+  return numbers.every((cell) => Number.isInteger(Number(cell)) && Number(cell) >= 0)
+    ? 'floats'
+    : 'amounts'
+}
+
+/** Words after the nodes may as well be the rest of their names. */
+function refuseWords({ line, cells, dictionary }: Row): TypeError | undefined {
+  if (cells.slice(2).every((cell) => dictionary === undefined && NUMBER.test(cell)))
+    return undefined
+  return refuseLine(
+    line,
+    "it is unclear where the nodes end. Quote names with spaces, or give the scenario's graph its separator and columns",
+  )
+}
+
+/** Further cells may be further neighbours, which must not pass for weights. */
+function refuseCellCount(
+  { line, cells }: Row,
+  top: Row,
+  hasHeader: boolean,
+): TypeError | undefined {
+  if (cells.length < 2)
+    return refuseLine(
+      line,
+      `expected two nodes, separated as in the other lines. Begin a title with #. ${ACCEPTED_FORM}`,
+    )
+  if (hasHeader ? cells.length <= top.cells.length : cells.length === top.cells.length)
+    return undefined
+  return refuseLine(
+    line,
+    `it has ${cells.length} cells, but line ${top.line.number} has ${top.cells.length}. ${ACCEPTED_FORM}`,
+  )
+}
+
+/** A square table with zeros on its diagonal, or of only 0 and 1. It may have names around it. */
+function isAdjacencyMatrix(table: Iterable<Row>, top: Row, rowCount: number): boolean {
+  if (rowCount < 3 || ![0, 1].includes(top.cells.length - rowCount)) return false
+  const rows = [...table].map(({ cells }) => cells.slice(-rowCount))
+  const hasZeroDiagonal = rows.every((cells, i) => Number(cells[i]) === 0)
+  return hasZeroDiagonal || rows.flat().every((cell) => [0, 1].includes(Number(cell)))
+}

@@ -1,0 +1,159 @@
+/** A drawn graph, saved in a drawn ordinary form, is read as that graph or refused. */
+import { expect, test } from '@jest/globals'
+import * as v from 'valibot'
+import { parse } from 'yaml'
+import { gossipScenarioSchema } from '../../../simulations/command/scenario-schema.ts'
+import { parseGraph } from '../../../simulations/command/data-files/graph-nodes.ts'
+import type { EdgeFormat } from '../../../simulations/command/data-files/edge-readings.ts'
+import { at } from '../../../src/base/assert.ts'
+import { Random } from '../../../src/base/random.ts'
+
+type Edges = readonly (readonly [string, string])[]
+
+const word = (i: number): string =>
+  at('Ash Bay Cove Dale Elm Fen Glen Hill Isle Jura'.split(' '), i)
+const SIMPLE_NAMES = [String, (i: number) => String(701 + 3 * i), word, (i: number) => `host-${i}`]
+const OTHER_NAMES = [
+  (i: number) => `Room ${i}`,
+  (i: number) => `${word(i)} ${word(9 - i)}`,
+  (i: number) => `${word(i)},+Norway${i}`,
+  (i: number) => `${word(i)},+Viken,+Norway`,
+  (i: number) => `${word(i)}, NO`,
+  (i: number) => `O'${word(i)}`,
+]
+const tuple = (i: number): string => `(${i % 3}, ${Math.floor(i / 3)})`
+
+/** A path through the nodes with some chords, or a bipartite graph. */
+function drawEdges(random: Random, name: (i: number) => string, isBipartite = false): Edges {
+  const pairs = Array.from({ length: 12 }, (_, i) =>
+    isBipartite ? [i % 5, 5 + random.int(5)] : [i % 10, (i + 1 + (i < 9 ? 0 : random.int(8))) % 10],
+  )
+  return pairs.map(([one = 0, other = 0]) => [name(one), name(other)])
+}
+
+function describeEdges(edges: Edges): string[] {
+  return [...new Set(edges.map((ends) => ends.toSorted().join(' ~ ')))].sort()
+}
+
+function read(text: string, format?: EdgeFormat): string[] {
+  const { labels, edges } = parseGraph(text, undefined, format)
+  return describeEdges(edges.map(([one, other]) => [at(labels, one), at(labels, other)]))
+}
+
+const SEPARATORS = { whitespace: ' ', tab: '\t', comma: ',', semicolon: ';', bar: '|' } as const
+const EXTRA_COLUMNS: [title: string, write: (row: number) => string][] = [
+  ['id', (row) => String(row + 1)],
+  ['time', (row) => String(1_600_000_000 + 20 * row)],
+  ['day', (row) => `2020-01-${10 + row}`],
+  ['count', (row) => String(1 + (row % 4))],
+  ['length', (row) => String(0.5 + row)],
+  ['kind', (row) => (row % 2 === 0 ? 'road' : 'rail')],
+]
+
+function drawFile(random: Random) {
+  const edges = drawEdges(
+    random,
+    random.pick([...SIMPLE_NAMES, ...OTHER_NAMES]),
+    random.int(4) === 0,
+  )
+  const separator = random.pick(['whitespace', 'tab', 'comma', 'semicolon', 'bar'] as const)
+  const character = SEPARATORS[separator]
+  const before = random.sample(EXTRA_COLUMNS, random.int(2))
+  const after = random.sample(EXTRA_COLUMNS, random.int(3))
+  const titles = [undefined, ['source', 'target'], ['caller', 'callee']][random.int(3)]
+  const quotesAll = random.int(4) === 0
+  const gap = character + (separator !== 'tab' && random.int(4) === 0 ? ' ' : '')
+  const rows = edges.map((ends, row) => [
+    ...before.map(([, write]) => write(row)),
+    ...ends,
+    ...after.map(([, write]) => write(row)),
+  ])
+  if (titles)
+    rows.unshift([...before.map(([title]) => title), ...titles, ...after.map(([title]) => title)])
+  const lines = rows.map((cells) =>
+    cells.map((cell) => (quotesAll || cell.includes(character) ? `"${cell}"` : cell)).join(gap),
+  )
+  const columns = titles ?? [before.length + 1, before.length + 2]
+  return { edges, text: lines.join('\n'), format: { separator, columns } }
+}
+
+test('a file is read as its graph or refused, and read once the scenario names its format', () => {
+  const misread: string[] = []
+  let refused = 0
+  for (let seed = 0; seed < 600; seed++) {
+    const { edges, text, format } = drawFile(Random.from(seed))
+    const expected = describeEdges(edges)
+    expect([text, read(text, format)]).toEqual([text, expected])
+    try {
+      if (String(read(text)) !== String(expected)) misread.push(text.split('\n', 3).join('\n'))
+    } catch (thrown) {
+      expect(String(thrown)).toMatch(/^TypeError: line \d+ /)
+      refused++
+    }
+  }
+  expect(misread).toEqual([])
+  expect(refused).toBeLessThan(300)
+})
+
+const csv = (cell: string): string => (cell.includes(',') ? `"${cell}"` : cell)
+const r = (cell: string): string => (/^\d+$/.test(cell) ? cell : `"${cell}"`)
+const ALL_NAMES = [...SIMPLE_NAMES, ...OTHER_NAMES]
+
+test.each<[string, typeof ALL_NAMES, string, (a: string, b: string, row: number) => string]>([
+  ['write_edgelist', [...SIMPLE_NAMES, tuple], '', (a, b) => `${a} ${b} {}`],
+  [
+    'write_edgelist with data',
+    [...SIMPLE_NAMES, tuple],
+    '',
+    (a, b, i) => `${a} ${b} {'weight': ${i}, 'x': 'y'}`,
+  ],
+  ['write_edgelist without data', [...SIMPLE_NAMES, tuple], '', (a, b) => `${a} ${b}`],
+  ['write_weighted_edgelist', SIMPLE_NAMES, '', (a, b, i) => `${a} ${b} ${i}.0`],
+  ['SNAP', [String], '# Nodes: 10\n# FromNodeId\tToNodeId\n', (a, b) => `${a}\t${b}`],
+  ['SNAP with signs', [String], '# FromNodeId\tToNodeId\tSign\n', (a, b) => `${a}\t${b}\t1`],
+  ['to_csv', ALL_NAMES, ',left,right\n', (a, b, i) => `${i},${csv(a)},${csv(b)}`],
+  ['to_csv without titles', ALL_NAMES, ',0,1\n', (a, b, i) => `${i},${csv(a)},${csv(b)}`],
+  ['to_csv with weights', ALL_NAMES, ',a,b,weight\n', (a, b, i) => `${i},${csv(a)},${csv(b)},${i}`],
+  ['write.csv', ALL_NAMES, '"","V1","V2"\n', (a, b, i) => `"${i + 1}",${r(a)},${r(b)}`],
+  ['write.table', ALL_NAMES, '"V1" "V2"\n', (a, b, i) => `"${i + 1}" ${r(a)} ${r(b)}`],
+  ['CAIDA', [String], '# source: topology\n', (a, b, i) => `${a}|${b}|${-(i % 2)}`],
+  ['a spreadsheet', OTHER_NAMES.slice(0, 5), '', (a, b) => `${a}\t${b}`],
+  ['a German spreadsheet', [String, word], '', (a, b) => `${a};${b};0,5`],
+])('what %s writes is read', (_, names, head, write) => {
+  for (const [seed, name] of names.entries()) {
+    const edges = drawEdges(Random.from(seed), name)
+    const text = head + edges.map(([a, b], row) => write(a, b, row)).join('\n')
+    expect([text, read(text)]).toEqual([text, describeEdges(edges)])
+  }
+})
+
+test.each([
+  '20 1 2\n40 2 3',
+  '1 2 1 1700000000\n2 3 1 1700000020',
+  'Room 1\t5\nRoom 2\t6',
+  'Ash,+NO1 Bay,+NO2 7\nAsh,+NO1 Cove,+NO3 5\nBay,+NO2 Cove,+NO3 4',
+])('the refusal of %j offers a line for each reading, which reads the file', (text) => {
+  let message = ''
+  try {
+    read(text)
+  } catch (thrown) {
+    message = String(thrown)
+  }
+  const graphs = [...message.matchAll(/"([^"]*columns[^"]*)"/g)].map(([, line]) => {
+    const { graph } = v.parse(
+      gossipScenarioSchema,
+      parse(`graph: { kind: edges, file: x, ${line} }`),
+    )
+    return String(read(text, graph?.kind === 'edges' ? graph : {}))
+  })
+  expect(new Set(graphs).size).toBeGreaterThan(1)
+})
+
+// In quadratic time, each would take minutes.
+test.each(['{"a": 1}, ', ' {', '1', ' ', ' #"', '(,'])(
+  'a long line of %j is read or refused',
+  (part) => {
+    const text = `1 1${part.repeat(300_000 / part.length)}x"\n`
+    expect(() => read(`${text}1`)).toThrow(/^line /)
+  },
+)
