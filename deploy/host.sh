@@ -102,13 +102,7 @@ if [ "$is_new" = no ]; then
 fi
 
 if [ "$runs" = yes ]; then
-  # A dry run has not installed the keyring and the join token that the settings name.
-  renames=''
-  for file in keyring join; do
-    if [ -e $file ]; then renames="${renames}s,/etc/murmur/$file,$PWD/$file,;"; fi
-  done
-  sed "$renames" agent.yaml >planned.yaml
-  PATH=/usr/local/bin:$PATH sh package.sh check planned.yaml || fail 'not upgraded: change the settings first'
+  PATH=/usr/local/bin:$PATH sh package.sh check || fail 'not upgraded: the running version is too old'
 fi
 
 if [ "$action" = plan ]; then

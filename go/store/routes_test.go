@@ -18,9 +18,8 @@ func fetchFrom(t *testing.T, lastAtFirstEpoch int) (table *routeTable, fetched [
 			epoch, like = 2, "b"
 		}
 		if r.URL.Path == "/v1/cluster" {
-			// An agent of 0.11.0 describes its keyspaces as c is described.
 			fmt.Fprintf(w, `{"clusterId": "own", "epoch": %d, "keyspaces": [{"name": "b", "label": "b@1", "servedLike": %q},
-				{"name": "a", "label": "a@1", "servedLike": "a"}, {"name": "c"}]}`, epoch, like)
+				{"name": "a", "label": "a@1", "servedLike": "a"}, {"name": "c", "label": "c@1", "servedLike": "c"}]}`, epoch, like)
 			return
 		}
 		name := r.URL.Query().Get("keyspace")

@@ -189,7 +189,7 @@ func (s *Store) fetchRoutes(ctx context.Context) (*routeTable, error) {
 	}
 	epoch, fetched, all := cluster.Epoch, map[string]keyspaceRoutes{}, []*keyspaceRoutes{}
 	for _, keyspace := range cluster.Keyspaces {
-		source := cmp.Or(keyspace.ServedLike, keyspace.Name)
+		source := keyspace.ServedLike
 		routes, ok := fetched[source]
 		if !ok {
 			if err := s.agent.call(ctx, http.MethodGet, "/v1/ranges?keyspace="+url.QueryEscape(source), nil, &routes); err != nil {

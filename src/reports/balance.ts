@@ -65,7 +65,7 @@ export function findKeyspaceSizes(
   loads: ReadonlyMap<HostId, MemberLoad>,
 ): KeyspaceBytes | undefined {
   const ring = getTokenRing(record)
-  // A node lists no keyspaces if it cannot measure them, or, before 0.13.0, if it has only one or is empty.
+  // A node lists no keyspaces if it cannot measure them. A sole keyspace or an empty node needs no list.
   const isItemized = ({ bytes, keyspaces }: MemberLoad): boolean =>
     record.keyspaces.length === 1 || bytes === 0 || (keyspaces?.size ?? 0) > 0
   const usable = new Map([...loads].filter(([id, load]) => ring.has(id) && isItemized(load)))

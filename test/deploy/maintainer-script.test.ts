@@ -30,6 +30,31 @@ test.each([
   expect({ status, hasWarning: stderr.length > 0 }).toEqual({ status: 0, hasWarning })
 })
 
+test.each([
+  ['0.9.0', false],
+  ['0.12.0', false],
+  ['0.13.0', true],
+  ['0.100.0', true],
+  ['1.0.0', true],
+])('whether an upgrade stops a running agent of %s is %p', (version, stops) => {
+  const PATH = mkdtempSync(join(folder, 'bin-'))
+  const calls = join(PATH, 'calls')
+  const commands = {
+    murmur: `echo "$1" >>${calls}; [ "$1" != --version ] || echo ${version}`,
+    systemctl: 'true',
+    readlink: 'echo same',
+    sed: 'true',
+  }
+  for (const [name, script] of Object.entries(commands))
+    writeFileSync(join(PATH, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 })
+  const script = readFileSync('deploy/package.sh', 'utf8')
+    .replace('/run/systemd/system', PATH)
+    .replace('/run/murmur-upgrade', join(PATH, 'marker'))
+  const { status } = spawnSync('/bin/sh', ['-c', script, 'preinst', 'stop'], { env: { PATH } })
+  const hasDrained = readFileSync(calls, 'utf8').includes('drain')
+  expect({ status, hasDrained }).toEqual({ status: stops ? 0 : 1, hasDrained: stops })
+})
+
 test('an upgrade restarts the agent', () => {
   const PATH = mkdtempSync(join(folder, 'bin-'))
   const calls = join(PATH, 'calls')

@@ -6,7 +6,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { STORE_FILE } from '../../simulations/command/sweep/run-store.ts'
-import { FORMER_SETTINGS } from '../../src/base/former-settings.ts'
 import { parseCsv } from '../../src/features/kv/cli/rows/csv.ts'
 import type { CommandResult } from '../harness/live-cluster.ts'
 import { LAST_RELEASE, readJsonLines } from './fixtures.ts'
@@ -27,34 +26,15 @@ const INCIDENTAL_FIELDS = /\.excused\.|\.(idle|waitsFor)\[]|\.(commit|provedTo):
 
 /** The simulator's counters, whose keys no page lists. */
 const UNDOCUMENTED_PREFIX = '.counts.'
-const FORMER_PROTOCOLS: Readonly<Record<string, string>> = {
-  'no-lines': 'no-liveness-connections',
-  'no-phi-timeout': 'no-adaptive-timeout',
-  'no-phi-accusation': 'no-phi-suspicion',
-  'no-edges': 'no-monitored-peers',
-}
-
-/** Applies the changelog's table of former names. A removed setting leaves no field. */
-function toPresentFields(commandLine: string, field: string): string[] {
-  if (field.startsWith('.settings.secondChance')) return []
-  if (!commandLine.startsWith('settings '))
-    return [field.replace(/no-[a-z-]+/, (name) => FORMER_PROTOCOLS[name] ?? name)]
-  const [, key = '', rest = ''] = /^\.(\w+)(.*)$/.exec(field) ?? []
-  const present = FORMER_SETTINGS.get(key)
-  if (present === undefined) return [field]
-  // `name` held the present name beside the former key.
-  return present === null || rest.startsWith('.name') ? [] : [`.${present}${rest}`]
-}
 
 /** Returns the fields that the last release gave, by command line and in the order of recording. */
 export function readReleasedFields(kind: 'offline' | 'cluster'): Map<string, string[]> {
   const outputs = readJsonLines<RecordedOutput>(`outputs-${kind}-${LAST_RELEASE}.jsonl.gz`)
   return new Map(
     outputs.map(({ commandLine, fields }) => [
-      commandLine.replace(/^cluster code /, 'cluster join-token '),
+      commandLine,
       fields
-        .filter((field) => !INCIDENTAL_FIELDS.test(field) && !field.startsWith(UNDOCUMENTED_PREFIX))
-        .flatMap((field) => toPresentFields(commandLine, field)),
+        .filter((field) => !INCIDENTAL_FIELDS.test(field) && !field.startsWith(UNDOCUMENTED_PREFIX)),
     ]),
   )
 }

@@ -1,4 +1,4 @@
-/** Finds a join token in a file that all users of the host can read. `deploy/package.sh` does too. */
+/** Finds a join token in a file that all users of the host can read. */
 import { realpathSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { msg, remoteCommand } from '../../base/message.ts'

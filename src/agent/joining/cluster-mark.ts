@@ -9,7 +9,7 @@ import { connect, createServer, type Server } from 'node:net'
 import { errorCodes } from '../../base/error-details.ts'
 import type { Address } from '../../base/machine.ts'
 
-/** An agent of 0.12.0 may run on Node.js 20, which pads the name to this length. Node.js 26 does not. */
+/** The previous release pads the name to this length, and must find this build's marks. */
 const SOCKET_NAME_BYTES = 108
 
 /** Does nothing where that is impossible, as in some sandboxes. Returns what removes the marks. */

@@ -109,7 +109,7 @@ export async function withFreeDataDirectory<T>(
 
 /**
  * Finds the rings beside a script's own series. The list in the user's directory may lack them: it can
- * be deleted, and 0.12.0 keeps none.
+ * be deleted.
  */
 async function findRivals(base: Configuration, self: LocalIdentity): Promise<Obstacle[]> {
   const usual = isNamed(self) ? await readSeries(base, new Set()) : []

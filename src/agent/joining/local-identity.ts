@@ -49,7 +49,7 @@ const LocalIdentitySchema = v.object({
   /** The setting of that name. */
   application: v.optional(v.string()),
   ringId: v.optional(v.string()),
-  /** The absolute path. Absent for an ephemeral agent, and for one of 0.12.0. */
+  /** The absolute path. Absent for an ephemeral agent, and in a file that 0.12.0 left. */
   dataDir: v.optional(v.string()),
   /** Whether the agent has the loopback key. */
   loopbackKey: v.optional(v.boolean()),

@@ -46,7 +46,7 @@ testIfIsolated.each(['cluster', 'package'])(
       const { stdout } = await promisify(execFile)('unshare', args, { cwd: base, env })
       expect(JSON.parse(stdout)).toEqual({
         outcomes: ['started', 'application.unclear', 'started'],
-        // The only length that all versions of Node.js leave as it is.
+        // As in the last release, whose agents must find this mark.
         markBytes: 108,
       })
     } finally {

@@ -89,14 +89,12 @@ export class DeploymentRun {
   }
 
   private async start(dist = this.builds.current): Promise<void> {
-    const { scripts, isEphemeral, isUpgrade } = this.deployment
+    const { scripts, isEphemeral } = this.deployment
     const script = scripts[this.started.length % scripts.length] ?? ''
     const instance = new Instance(this.folder, script, dist, {
       cluster: 'shop',
       expect: 1,
       ...(isEphemeral ? { ephemeral: true, api: 'off' } : { kv: true, api: '127.0.0.1:0' }),
-      // The changelog's step for a ring that the previous release has started without a key.
-      ...(isUpgrade && { encryption: 'off' }),
       ...(scripts.length > 1 && { application: 'shop' }),
     })
     this.started.push(instance)

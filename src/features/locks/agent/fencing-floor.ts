@@ -22,7 +22,7 @@ const POLL_INTERVAL_MS: Millis = 100
 /** The floor never falls, so no request may use up the tokens. Clocks reach this in the year 2298. */
 const MAX_REQUESTED_FLOOR = 2 ** 50
 
-/** Needs no majority. A voter of the previous release reports 0. */
+/** Needs no majority. */
 export async function fetchHighestToken(locks: AgentLocks): Promise<number> {
   const response = await locks.inspect(HIGHEST_BALLOT_NAME)
   const floor = toClockBallot(locks.host.record()?.locks?.floor ?? 0)

@@ -265,7 +265,6 @@ export function dropKeyspaceDraft(name: string): ChangeDraft {
     hasPreview: true,
     request: ({ isRiskAccepted }) =>
       createRingRequest(
-        // An agent of the previous release rejects the field.
         { kind: 'drop', keyspace: name, ...(isRiskAccepted && { acceptDataLoss: true }) },
         formatCommand('keyspace', 'drop', name, isRiskAccepted ? '--accept-data-loss' : ''),
       ),

@@ -106,7 +106,6 @@ function findRequiredFloor(savedAt: number, savedToken: number, now: number): Re
 
 /** Waits for clocks that are only slightly behind, as when the snapshot arrives through a pipe. */
 async function raiseFloor(url: string, { time, above }: RequiredFloor): Promise<number> {
-  // An agent of the previous release rejects the parameter.
   const query = above === undefined ? {} : { above }
   const raise = async (): Promise<number> =>
     (await callAgent(url, 'POST /v1/fencing-floor', query, { timeoutMs: FLOOR_TIMEOUT_MS })).floor

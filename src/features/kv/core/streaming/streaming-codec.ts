@@ -185,7 +185,7 @@ export interface SnapshotRequest {
 
 const ScanId = defineWireFormat('scan ID', u48)
 
-/** The first and the third byte ask the previous release for chunks, and for its yield notice. */
+/** The first and the third byte are unused. They keep the others at their frozen positions. */
 export function encodeSnapshotRequest({ acceptsLostRows, scanId }: SnapshotRequest): Uint8Array {
   const flags = Uint8Array.of(1, Number(acceptsLostRows), 1)
   return scanId === undefined ? flags : concatBytes(flags, ScanId.encode(scanId))
