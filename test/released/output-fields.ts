@@ -33,8 +33,9 @@ export function readReleasedFields(kind: 'offline' | 'cluster'): Map<string, str
   return new Map(
     outputs.map(({ commandLine, fields }) => [
       commandLine,
-      fields
-        .filter((field) => !INCIDENTAL_FIELDS.test(field) && !field.startsWith(UNDOCUMENTED_PREFIX)),
+      fields.filter(
+        (field) => !INCIDENTAL_FIELDS.test(field) && !field.startsWith(UNDOCUMENTED_PREFIX),
+      ),
     ]),
   )
 }
