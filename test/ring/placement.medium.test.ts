@@ -9,7 +9,12 @@ import * as v from 'valibot'
 import type { TokenAssignment, Member } from '../../src/ring/member.ts'
 import { getOwnership } from '../../src/ring/ownership.ts'
 import { Placement } from '../../src/ring/placement.ts'
-import { parseReplication, simpleStrategy, type Replication } from '../../src/ring/replication.ts'
+import {
+  networkTopologyStrategy,
+  parseReplication,
+  simpleStrategy,
+  type Replication,
+} from '../../src/ring/replication.ts'
 import { Ring } from '../../src/ring/ring.ts'
 import type { Token } from '../../src/ring/token.ts'
 import { sample } from '../harness/soak.ts'
@@ -263,23 +268,49 @@ describe('replica placement properties', () => {
     )
   })
 
-  test('the placement table matches single lookups, and ownership sums to the replication factor', async () => {
+  test('the placement table matches a walk from each token, and ownership sums to the replication factor', async () => {
     await fc.assert(
       fc.property(anyClaims({ min: 1 }), anyReplication, (assignments, replication) => {
         const placement = new Placement(Ring.of(assignments), replication)
         const table = placement.table()
         const { ring, width } = placement
-        for (let i = 0; i < ring.size; i++) {
-          const row = [...table.subarray(i * width, (i + 1) * width)]
-          expect(row.map((k) => ring.members[k])).toEqual(placement.replicasAt(i))
-        }
+        const walked = new Uint16Array(ring.size * width)
+        for (let i = 0; i < ring.size; i++) placement.replicasInto(walked, i, i * width)
+        expect(table).toEqual(walked)
         const { effective, primary } = getOwnership(placement)
         expect(effective.reduce((a, b) => a + b, 0)).toBeCloseTo(width, 9)
         expect(primary.reduce((a, b) => a + b, 0)).toBeCloseTo(1, 9)
       }),
+      { numRuns: sample(5000, 500) },
     )
   })
 })
+
+test.each([
+  { layout: 'rack', dc: 'dc1' },
+  { layout: 'datacenter', dc: 'dc2' },
+])(
+  'the placement table reads each token at most twice, although a $layout has only one',
+  ({ dc }) => {
+    const ring = Ring.of(
+      Array.from({ length: 300 }, (_, i) => ({
+        ...(i === 0 ? { dc, rack: 'small' } : { dc: 'dc1', rack: `r${i % 2}` }),
+        ...{ id: `n${i}`, tokens: [token(i)] },
+      })),
+    )
+    const placement = new Placement(ring, networkTopologyStrategy({ dc1: 3, dc2: 1 }))
+    let reads = 0
+    const owners = new Proxy(ring.tokens.owners, {
+      get(target, key): unknown {
+        if (key !== 'length') reads++
+        return Reflect.get(target, key)
+      },
+    })
+    Object.assign(ring.tokens, { owners })
+    placement.table()
+    expect(reads).toBeLessThanOrEqual(2 * ring.size)
+  },
+)
 
 test('a fractional replication factor throws', () => {
   const ring = Ring.of(
