@@ -66,7 +66,6 @@ describe('the Murmur3 token hash', () => {
     const anyText = fc.oneof(
       fc.string({ maxLength: 70 }),
       fc.string({ unit: anyCharacter, maxLength: 70 }),
-      fc.string({ minLength: 1020, maxLength: 1030 }),
     )
     await fc.assert(
       fc.property(anyText, (text) => {
@@ -75,6 +74,20 @@ describe('the Murmur3 token hash', () => {
       { numRuns: sample(2000, 200) },
     )
   })
+
+  test.each([5461, 2 ** 14, 2 ** 15])(
+    'of keys of about %i bytes or characters is right',
+    (size) => {
+      for (const length of [size - 16, size - 1, size, size + 1, size + 17]) {
+        const bytes = Uint8Array.from({ length: length + 3 }, (_, i) => (i * i) % 251).subarray(3)
+        for (const key of [bytes, 'a'.repeat(length), '€'.repeat(length)]) {
+          const expected = referenceHash(typeof key === 'string' ? Buffer.from(key) : key)
+          expect(tokens.formatToken(tokens.tokenOf(key))).toBe(expected.toString())
+        }
+        expect(() => tokens.tokenOf(`${'a'.repeat(length)}\ud800`)).toThrow(TypeError)
+      }
+    },
+  )
 
   test('maps the empty key to the minimum token, and encodes strings as UTF-8', () => {
     expect(tokens.tokenOf('')).toEqual(tokens.MIN_TOKEN)
