@@ -2138,17 +2138,16 @@
     return size;
   }
   function writeUtf8(text2, into, offset) {
+    const { length } = text2;
     let end = offset;
-    for (let i = 0; i < text2.length; i++) {
+    for (let i = 0; i < length; i++) {
       const unit = text2.charCodeAt(i);
-      if (unit < 128) {
-        into[end++] = unit;
-        continue;
-      }
-      const pair = isSurrogatePair(text2, i);
-      const point = pair ? text2.codePointAt(i++) ?? 0 : isSurrogate(unit) ? 65533 : unit;
-      end = writeCodePoint(point, into, end);
+      if (unit < 128) into[end++] = unit;
+      else if (!isSurrogate(unit)) end = writeCodePoint(unit, into, end);
+      else if (isSurrogatePair(text2, i)) end = writeCodePoint(text2.codePointAt(i++) ?? 0, into, end);
+      else end = writeCodePoint(65533, into, end);
     }
+    return end;
   }
   function encodeUtf8(text2) {
     const bytes = new Uint8Array(utf8Length(text2));
