@@ -85,8 +85,7 @@ export function writeReplicas(
 export function mergeRanges(ranges: readonly Range[]): Range[] {
   const boundaries = distinctTokens(ranges.flatMap(({ left, right }) => [left, right]))
   const [first] = boundaries
-  /** Whether the segment that ends at each boundary lies within any range. */
-  const covered = boundaries.map((token) => ranges.some((range) => rangeContains(range, token)))
+  const covered = findCoveredSegments(boundaries, ranges)
   if (first !== undefined && !covered.includes(false)) return [{ left: first, right: first }]
   const after = (i: number): number => (i + 1) % boundaries.length
   return boundaries.flatMap((left, i) => {
@@ -94,5 +93,17 @@ export function mergeRanges(ranges: readonly Range[]): Range[] {
     let end = after(i)
     while (at(covered, after(end))) end = after(end)
     return [{ left, right: at(boundaries, end) }]
+  })
+}
+
+/** Returns whether the segment that ends at each boundary lies within any range. */
+function findCoveredSegments(boundaries: readonly Token[], ranges: readonly Range[]): boolean[] {
+  const starts = Map.groupBy(ranges, ({ left }) => tokenMapKey(left))
+  const ends = Map.groupBy(ranges, ({ right }) => tokenMapKey(right))
+  let open = ranges.filter((range) => rangeContains(range, at(boundaries, 0))).length
+  return boundaries.map(tokenMapKey).map((key) => {
+    const isCovered = open > 0
+    open += (starts.get(key)?.length ?? 0) - (ends.get(key)?.length ?? 0)
+    return isCovered
   })
 }

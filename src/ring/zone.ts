@@ -91,6 +91,8 @@ export class Zone {
   /** For each rack, the last walk that selected a replica in it. */
   private readonly rackLastWalk: Float64Array
   private walkCounter = 0
+  /** The rack repeats that the last `findDisplacedReplica` had left when it reached the gap. */
+  private repeatsLeftAtGap = 0
 
   /**
    * @param factor the replication factor, at least 1
@@ -139,13 +141,12 @@ export class Zone {
 
   recomputeLoads(): void {
     const { loads, widths, next } = this
-    const found = new Uint16Array(this.replicas)
+    const { table, count } = this.buildReplicaTable()
     loads.fill(0)
     for (let i = 0, token = this.first; i < this.size; i++, token = next[token] ?? 0) {
-      const count = this.replicasInto(found, token)
       const width = widths[token] ?? 0
-      for (let k = 0; k < count; k++) {
-        const node = found[k] ?? 0
+      for (let k = i * count; k < (i + 1) * count; k++) {
+        const node = table[k] ?? 0
         loads[node] = (loads[node] ?? 0) + width
       }
     }
@@ -153,7 +154,7 @@ export class Zone {
 
   /** Computes into `effect` what would change if `node` got a new token in the given gap. */
   computeEffect(effect: GapEffect, gap: number, node: number): void {
-    const { previous, owners, widths, nodeLastWalk, size, replicas } = this
+    const { previous, owners, widths, size, replicas } = this
     const { loserNodes, losses } = effect
     if (replicas === 1) {
       const owner = owners[gap] ?? 0
@@ -168,9 +169,7 @@ export class Zone {
     let displacedNode = GAP_NOT_REACHED
     for (let back = 1; back < size; back++) {
       range = previous[range] ?? 0
-      // If this range's owner was already selected before the gap in the previous walk, the result
-      // is the same.
-      if (back === 1 || nodeLastWalk[owners[range] ?? 0] !== this.walkCounter - 1)
+      if (this.changesLastWalk(owners[range] ?? 0))
         displacedNode = this.findDisplacedReplica(range, gap, node)
       if (displacedNode === GAP_NOT_REACHED) break
       if (displacedNode === NO_NODE) continue
@@ -266,17 +265,11 @@ export class Zone {
   findBoundaryNodes(): { readonly onlyBefore: Int32Array; readonly onlyAfter: Int32Array } {
     const onlyBefore = new Int32Array(this.next.length).fill(NO_NODE)
     const onlyAfter = onlyBefore.slice()
-    let currentReplicas = new Uint16Array(this.replicas)
-    let nextReplicas = new Uint16Array(this.replicas)
-    let count = this.replicasInto(currentReplicas, this.first)
-    for (let i = 0, token = this.first; i < this.size; i++) {
-      const next = at(this.next, token)
-      const after = this.replicasInto(nextReplicas, next)
-      onlyBefore[token] = findFirstNotIn(currentReplicas, count, nextReplicas, after)
-      onlyAfter[token] = findFirstNotIn(nextReplicas, after, currentReplicas, count)
-      count = after
-      token = next
-      ;[currentReplicas, nextReplicas] = [nextReplicas, currentReplicas]
+    const { table, count } = this.buildReplicaTable()
+    for (let i = 0, token = this.first; i < this.size; i++, token = at(this.next, token)) {
+      const [before, after] = [i * count, ((i + 1) % this.size) * count]
+      onlyBefore[token] = findFirstNotIn(table, before, after, count)
+      onlyAfter[token] = findFirstNotIn(table, after, before, count)
     }
     return { onlyBefore, onlyAfter }
   }
@@ -295,18 +288,37 @@ export class Zone {
   }
 
   /**
-   * Writes a range's replicas into `out`, by the same rules as `Placement`.
+   * Returns the `count` replicas of each range, in ring order from `first`. As in `Placement`, the
+   * only candidates for a range are its owner and the replicas of the next range.
+   */
+  private buildReplicaTable(): { readonly table: Uint16Array; readonly count: number } {
+    const owners = new Uint16Array(this.size)
+    for (let i = 0, token = this.first; i < this.size; i++, token = this.next[token] ?? 0)
+      owners[i] = this.owners[token] ?? 0
+    const found = new Uint16Array(this.replicas)
+    const count = this.selectReplicas(found, owners)
+    const table = new Uint16Array(this.size * count)
+    const candidates = new Uint16Array(1 + count)
+    for (let i = this.size - 1; i >= 0; i--) {
+      candidates[0] = owners[i] ?? 0
+      for (let k = 0; k < count; k++) candidates[1 + k] = found[k] ?? 0
+      this.selectReplicas(found, candidates)
+      for (let k = 0; k < count; k++) table[i * count + k] = found[k] ?? 0
+    }
+    return { table, count }
+  }
+
+  /**
+   * Writes the replicas among the candidates into `out`, by the same rules as `Placement`.
    * @returns the number of replicas
    */
-  private replicasInto(out: Uint16Array, range: number): number {
-    const { owners, next, rackByNode, nodeLastWalk, rackLastWalk, size, replicas } = this
+  private selectReplicas(out: Uint16Array, candidates: Uint16Array): number {
+    const { rackByNode, nodeLastWalk, rackLastWalk, replicas } = this
     const walk = ++this.walkCounter
     let count = 0
     let repeatsLeft = this.rackRepeats
-    let token = range
-    for (let step = 0; step < size && count < replicas; step++) {
-      const owner = owners[token] ?? 0
-      token = next[token] ?? 0
+    for (let i = 0; i < candidates.length && count < replicas; i++) {
+      const owner = candidates[i] ?? 0
       if (nodeLastWalk[owner] === walk) continue
       const rack = rackByNode[owner] ?? 0
       if (rackLastWalk[rack] !== walk) rackLastWalk[rack] = walk
@@ -319,6 +331,17 @@ export class Zone {
   }
 
   /**
+   * Whether the last `findDisplacedReplica` would select more replicas before the gap if it started
+   * at a token of `owner`. Otherwise its result stays the same. That saves all but a few walks, which
+   * are long if a rack has few tokens.
+   */
+  private changesLastWalk(owner: number): boolean {
+    const walk = this.walkCounter - 1
+    if (this.rackLastWalk[this.rackByNode[owner] ?? 0] !== walk) return true
+    return this.repeatsLeftAtGap > 0 && this.nodeLastWalk[owner] !== walk
+  }
+
+  /**
    * Returns the node that stops being a replica of `range` if `node` gets a token in `gap`, or a
    * sentinel. It makes a single walk over the current replicas. Past the gap, it also checks
    * whether each would still be selected, given that the new token uses up a replica slot and
@@ -327,7 +350,7 @@ export class Zone {
   private findDisplacedReplica(range: number, gap: number, node: number): number {
     const { owners, next, rackByNode, nodeLastWalk, rackLastWalk, size, replicas } = this
     /**
-     * This walk number marks nodes selected before the gap, and the next number those selected
+     * This walk number marks nodes and racks selected before the gap, and the next number those selected
      * after it.
      */
     const walk = this.walkCounter + 1
@@ -347,6 +370,7 @@ export class Zone {
       nodeLastWalk[owner] = walk
       if (owner === node || ++count === replicas) return GAP_NOT_REACHED
     }
+    this.repeatsLeftAtGap = repeatsLeft
     const ownRack = rackByNode[node] ?? 0
     const isRackUsed = rackLastWalk[ownRack] === walk
     if (isRackUsed && repeatsLeft <= 0) return GAP_NOT_REACHED
@@ -356,7 +380,7 @@ export class Zone {
       token = next[token] ?? 0
       if ((nodeLastWalk[owner] ?? 0) >= walk) continue
       const rack = rackByNode[owner] ?? 0
-      const isRepeat = rackLastWalk[rack] === walk
+      const isRepeat = (rackLastWalk[rack] ?? 0) >= walk
       if (isRepeat && repeatsLeft <= 0) continue
       if (owner === node) return NO_NODE
       if (isRepeat || rack === ownRack) {
@@ -364,7 +388,7 @@ export class Zone {
         repeatsLeftWithToken--
       }
       if (isRepeat) repeatsLeft--
-      else rackLastWalk[rack] = walk
+      else rackLastWalk[rack] = walk + 1
       nodeLastWalk[owner] = walk + 1
       if (++count === replicas) return owner
     }
@@ -372,21 +396,13 @@ export class Zone {
   }
 }
 
-/**
- * Returns the first of `count` nodes that is not among the first `otherCount` of `others`, or
- * `NO_NODE`.
- */
-function findFirstNotIn(
-  nodes: Uint16Array,
-  count: number,
-  others: Uint16Array,
-  otherCount: number,
-): number {
+/** Returns the first node in one row of the table that another row lacks, or `NO_NODE`. */
+function findFirstNotIn(table: Uint16Array, row: number, otherRow: number, count: number): number {
   for (let k = 0; k < count; k++) {
-    const node = nodes[k] ?? 0
+    const node = table[row + k] ?? 0
     let i = 0
-    while (i < otherCount && others[i] !== node) i++
-    if (i === otherCount) return node
+    while (i < count && table[otherRow + i] !== node) i++
+    if (i === count) return node
   }
   return NO_NODE
 }

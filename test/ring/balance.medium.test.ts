@@ -214,6 +214,24 @@ test.each([
   },
 )
 
+test('a zone reads each token only a few times, although a rack has only one', () => {
+  const size = 200
+  const nodes = Array.from({ length: size + 1 }, (_, i) => ({
+    ...createMember(i, 1),
+    rack: i % size === 0 ? 'small' : 'large',
+  }))
+  const tokens = allocateSortedTokens(size)
+  for (let i = 0; i < size; i++) tokens.hi[i] = tokens.owners[i] = i
+  const zone = new Zone(nodes, 3, tokens)
+  let reads = 0
+  const owners = new Proxy(zone.owners, { get: (all, key) => (reads++, all[Number(key)]) })
+  Object.assign(zone, { owners })
+  zone.recomputeLoads()
+  zone.findBoundaryNodes()
+  zone.computeEffect(createGapEffect(), size / 2, size)
+  expect(reads).toBeLessThan(10 * size)
+})
+
 test('allocated tokens are sorted and distinct for any ring', async () => {
   const count = fc.integer({ min: 1, max: 20 })
   await fc.assert(
