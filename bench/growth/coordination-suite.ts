@@ -12,7 +12,7 @@ import { createCaseBuilders, range, single, type Application, type Suite } from 
 const BYTES = Buffer.from(VALUE)
 
 type Limit = 'locks' | 'shards' | 'calls' | 'bytes'
-const { http, consul, command, client, library, idle } = createCaseBuilders<Limit>()
+const { drain, http, consul, command, client, library, idle } = createCaseBuilders<Limit>()
 
 export const coordination: Suite<Limit> = {
   name: 'coordination',
@@ -51,7 +51,7 @@ export const coordination: Suite<Limit> = {
     http('GET /v1/locks/held1'),
     http('GET /v1/status'),
     http('GET /v1/doctor'),
-    http('GET /v1/drain'),
+    drain(),
     http('GET /v1/databases'),
     http('GET /metrics'),
     consul(['PUT /v1/kv/service/shop/config', (i) => ({ i })]),

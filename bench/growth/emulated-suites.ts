@@ -6,7 +6,7 @@ import { listServices, listTags } from './contents.ts'
 import { API, CONSUL, createCaseBuilders, DNS_PORT, queryDns, range, request } from './suite.ts'
 import type { Case, Suite } from './suite.ts'
 
-type Limit = 'members' | 'hosts' | 'tokens' | 'keyspaces' | 'services' | 'tags'
+type Limit = 'members' | 'hosts' | 'tokens' | 'keyspaces' | 'services' | 'tags' | 'racks'
 const { http, consul, command, dns, library, client, idle } = createCaseBuilders<Limit>()
 
 const NODES = ['members', 'hosts'] as const
@@ -74,6 +74,7 @@ export const largeRing: Suite<Limit> = {
     keyspaces: { small: [1, 1], large: [230, 256] },
     services: { small: [1, 1], large: [230, 250] },
     tags: { small: [1, 1], large: [900, 1000] },
+    racks: { small: [3, 3] },
   },
   ...emulatedRing,
   cases: [
@@ -189,7 +190,35 @@ export const fullRing: Suite<Limit> = {
     keyspaces: { small: [1, 1], large: [256, 256] },
     services: { small: [1, 1] },
     tags: { small: [1, 1] },
+    racks: { small: [3, 3] },
   },
   ...emulatedRing,
   cases: [...POLLED, command('decommission n5 --dry-run'), command('rebalance --dry-run')],
+}
+
+/** The emulated members share a rack, so every range needs the agent, which is alone in another. */
+export const unevenRing: Suite<Limit> = {
+  name: 'uneven ring',
+  limits: {
+    members: { small: [28, 32], large: [900, 1000] },
+    hosts: { small: [0, 0] },
+    tokens: { small: [16, 16] },
+    keyspaces: { small: [1, 1] },
+    services: { small: [1, 1] },
+    tags: { small: [1, 1] },
+    racks: { small: [1, 1] },
+  },
+  ...emulatedRing,
+  cases: [
+    http('GET /v1/status', ...NODES),
+    http('GET /v1/doctor', ...NODES),
+    http('GET /v1/ranges?keyspace=shop', ...RANGES),
+    command('decommission n5 --dry-run', ...RANGES),
+    command('keyspace alter shop --replication dc1=5 --dry-run', ...RANGES),
+    command('rebalance --dry-run', ...RANGES),
+    command('plan ownership --keyspace shop', ...RANGES),
+    command('plan failures --keyspace shop', ...RANGES),
+    command('plan change --keyspace shop --add new:dc1:rack2 --html a.html', ...RANGES),
+    command('plan change --keyspace shop --remove agent', ...RANGES),
+  ],
 }

@@ -13,7 +13,7 @@ import { listKeyspaces, listServices, listTags } from './contents.ts'
 const KEYSPACE_BYTES = 1_000_000
 
 const sizes = v.parse(v.record(v.string(), v.number()), JSON.parse(process.argv[2] ?? ''))
-const { seed = 1, members = 1, hosts = 0, tokens = 1, services = 1, tags = 1 } = sizes
+const { seed = 1, members = 1, hosts = 0, tokens = 1, services = 1, tags = 1, racks = 3 } = sizes
 const replication = networkTopologyStrategy({ dc1: 3 })
 const keyspaces = listKeyspaces(sizes['keyspaces'] ?? 1).map((name) => ({
   name,
@@ -42,6 +42,6 @@ function listMetadata(isInRing: boolean): { key: string; value: Uint8Array | nul
   ]
 }
 
-const options = { seed, tokens, racks: 3, applicationHosts: hosts, keyspaces, listMetadata }
+const options = { seed, tokens, racks, applicationHosts: hosts, keyspaces, listMetadata }
 await new EmulatedCluster(members - 1 + hosts, true, options).listen()
 process.send?.({})

@@ -10,7 +10,7 @@ const ROWS_AT_ONCE = 1000
 const REPAIR_ROUNDS = 40
 
 type Limit = 'rows' | 'keyspaces'
-const { http, command, client, library, idle } = createCaseBuilders<Limit>()
+const { drain, http, command, client, library, idle } = createCaseBuilders<Limit>()
 
 export const keyValueStore: Suite<Limit> = {
   name: 'key-value store',
@@ -35,7 +35,7 @@ export const keyValueStore: Suite<Limit> = {
     http('GET /v1/kv/shop/key1/replicas'),
     http('GET /v1/status'),
     http('GET /v1/doctor'),
-    http('GET /v1/drain'),
+    drain(),
     http('GET /v1/repair', 'keyspaces'),
     http('GET /metrics', 'keyspaces'),
     client(

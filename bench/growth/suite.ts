@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import * as dns from 'dns-packet'
 import type { Client } from '../../src/client/client.ts'
 import type { Agent } from '../../src/compose/agent.ts'
+import { until } from '../../test/harness/until.ts'
 import type { Subject } from './subject.ts'
 
 export const API = '127.0.0.1:7001'
@@ -105,6 +106,14 @@ export function createCaseBuilders<Limit extends string>() {
       name: `DNS ${type} ${name}`,
       job,
       call: () => queryDns(type, name),
+    }),
+    /** A ring that has just started refuses a stop at once, without the costly confirmations. */
+    drain: (): Built => ({
+      ...http(API, '')('GET /v1/drain'),
+      async prepare({ client }) {
+        await until(async () => (await client.mayStop()).safe)
+        return () => undefined
+      },
     }),
     idle: (...job: Limit[]): Built => ({
       name: `idle for ${IDLE_MS / 1000} s`,

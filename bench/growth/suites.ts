@@ -1,6 +1,6 @@
 /** All suites of the benchmark, in the order in which they run. */
 import { coordination } from './coordination-suite.ts'
-import { fullRing, largeRing } from './emulated-suites.ts'
+import { fullRing, largeRing, unevenRing } from './emulated-suites.ts'
 import { keyValueStore } from './key-value-suite.ts'
 import { duringJoin } from './join-suite.ts'
 import { externalStore } from './store-suite.ts'
@@ -30,6 +30,7 @@ const simulator: Suite<'nodes'> = {
 export const SUITES: readonly Suite[] = [
   largeRing,
   fullRing,
+  unevenRing,
   keyValueStore,
   coordination,
   duringJoin,
