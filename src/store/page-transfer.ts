@@ -103,8 +103,9 @@ export class PageTransfer {
     while (this.resumeAt > runtime.now() && !signal.aborted)
       await runtime.sleep(Math.max(1, this.resumeAt - runtime.now()), signal)
     signal.throwIfAborted()
-    const timeout = runtime.timeout(PAGE_TIMEOUT_MS)
-    const reply = await this.call(request, AbortSignal.any([signal, timeout]))
+    const reply = await runtime.withTimeout(PAGE_TIMEOUT_MS, signal, (limited) =>
+      this.call(request, limited),
+    )
     signal.throwIfAborted()
     const bytes = getRowBytes('rows' in request ? request.rows : (reply.rows ?? []))
     this.pause(Math.max(this.throttle.charge(bytes, runtime.now()), reply.pauseMs ?? 0))

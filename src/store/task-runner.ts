@@ -45,11 +45,14 @@ export class TaskRunner {
   }
 
   async follow(signal: AbortSignal): Promise<void> {
-    const { client, retrier } = this.deps
+    const { client, retrier, runtime } = this.deps
     for await (const task of client.dataPlaneTasks({ signal, repair: true })) {
       if (task.kind === 'raise') continue
       if (task.kind === 'promise') {
-        this.compare(task, signal).catch((error: unknown) => {
+        const comparing = runtime.withTimeout(ROUND_TIMEOUT_MS, signal, (limited) =>
+          this.compare(task, limited),
+        )
+        comparing.catch((error: unknown) => {
           if (!signal.aborted) retrier.report('catch up', error)
         })
         continue
@@ -97,9 +100,8 @@ export class TaskRunner {
   }
 
   /** A round is not retried, because the agent starts another. */
-  private async compare(round: TaskOf<'promise'>, stop: AbortSignal): Promise<void> {
-    const { client, routing, catchUp, runtime } = this.deps
-    const signal = AbortSignal.any([stop, runtime.timeout(ROUND_TIMEOUT_MS)])
+  private async compare(round: TaskOf<'promise'>, signal: AbortSignal): Promise<void> {
+    const { client, routing, catchUp } = this.deps
     await this.waitUntilServing(signal)
     const { reached, errors } = await catchUp.compare(round, signal)
     await confirm(client.compared(round.round, reached))

@@ -64,6 +64,14 @@ export class SimulatedRuntime implements StoreRuntime {
     return controller.signal
   }
 
+  withTimeout<T>(
+    delay: Millis,
+    stop: AbortSignal,
+    work: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    return work(AbortSignal.any([stop, this.timeout(delay)]))
+  }
+
   randomUuid(): string {
     const { random } = this
     const uuid = hostIdFromWords(random.bits(), random.bits(), random.bits(), random.bits())
