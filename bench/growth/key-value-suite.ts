@@ -59,6 +59,8 @@ export const keyValueStore: Suite<Limit> = {
     command('kv get shop key1'),
     command('kv top --seconds 1'),
     command('kv latency'),
+    command('history'),
+    command('convergence'),
     idle(),
     command('kv import shop rows.csv --no-header', 'rows'),
     command('kv verify shop rows.csv --no-header', 'rows'),

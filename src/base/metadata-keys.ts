@@ -121,6 +121,8 @@ export const REPAIR_METADATA_KEY = reserveKey('repair', 'agent', 'informing')
 export const FINDINGS_METADATA_KEY = reserveKey('findings', 'agent', 'informing')
 /** The members that the node reaches only through others. Absent if there are none. */
 export const BROKEN_LINKS_METADATA_KEY = reserveKey('murmur.brokenLinks', 'agent', 'deciding')
+/** The ID of the node's latest convergence probe. */
+export const PROBE_METADATA_KEY = reserveKey('murmur.probe', 'agent', 'deciding')
 /** The shard groups that the node's application has joined. */
 export const SHARES_METADATA_KEY = reserveKey('shares', 'agent', 'deciding')
 /** The address of the HTTP API. */

@@ -385,6 +385,21 @@ const explanation = v.looseObject({
   verdict: described(v.string(), '`up`, `suspect`, `down`, `left`, `removed` or `replaced`.'),
   since: described(v.nullable(time), 'Since when that has been so, if known.'),
   evidence: described(v.array(evidence), 'Up to 32 entries, oldest first.'),
+  earlierOutages: described(
+    v.optional(
+      v.array(
+        v.looseObject({
+          from: described(time, 'When it began.'),
+          to: described(v.nullable(time), 'When it ended. Null if this agent stopped before that.'),
+          cause: described(
+            v.string(),
+            '`silence`, `crash`, `stop`, `unmet`, `left`, `removed`, or `stall` for the agent itself.',
+          ),
+        }),
+      ),
+    ),
+    "The last ten outages in this agent's [history](history.md) that `evidence` lacks, oldest first.",
+  ),
   toleratedSilence: described(
     toleratedSilence,
     'Absent for the agent itself, and for a node that is neither up nor suspected.',

@@ -94,7 +94,7 @@ export const ringSettings = {
     max: 65536,
     why:
       `Number of ring epochs kept in memory and on disk. ${command('watch').text} can resume from the ` +
-      'oldest.',
+      `oldest. It has no effect on ${command('history').text}.`,
   },
   historyBytes: {
     kind: 'number',
@@ -103,7 +103,7 @@ export const ringSettings = {
     min: 0,
     max: 1_000_000_000,
     why:
-      'Size limit of that history. The current epoch is always kept. ' +
+      'Size limit of those epochs. The current epoch is always kept. ' +
       'An epoch counts as at most 200,000 bytes.',
   },
 } as const satisfies SettingDeclarations

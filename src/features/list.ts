@@ -15,6 +15,7 @@ export const FEATURES: readonly FeatureEntry[] = [
   { name: 'sharding', requires: ['locks', 'channels'], load: () => import('./sharding/index.ts') },
   { name: 'monitoring', load: () => import('./monitoring/index.ts'), hasCommands: true },
   { name: 'doctor', load: () => import('./doctor/index.ts'), hasCommands: true },
+  { name: 'history', load: () => import('./history/index.ts'), hasCommands: true },
   { name: 'consul', requires: ['locks', 'services'], enabledBy: ['consul'], load: () => import('./consul/index.ts'), hasCommands: true },
   { name: 'dns', requires: ['services'], enabledBy: ['dns'], load: () => import('./dns/index.ts') },
   { name: 'dashboard', enabledBy: ['api'], load: () => import('./dashboard/index.ts') },

@@ -8,6 +8,7 @@ import { checkNotJoined } from '../../src/reports/no-ring.ts'
 import { SafeStop } from '../../src/stops/safe-stop.ts'
 import { feature as dashboard } from '../../src/features/dashboard/index.ts'
 import { feature as doctor } from '../../src/features/doctor/index.ts'
+import { feature as history } from '../../src/features/history/index.ts'
 import type { RowStores } from '../../src/features/kv/agent/kv-sources.ts'
 import { feature as kv } from '../../src/features/kv/index.ts'
 import { FEATURES } from '../../src/features/list.ts'
@@ -45,7 +46,7 @@ export interface FakeSources
 
 export function withFeatures(fake: FakeSources): AgentSources {
   const features = new LoadedFeatures(
-    [kv, locks, services, sharding, doctor, monitoring, dashboard],
+    [kv, locks, services, sharding, doctor, monitoring, history, dashboard],
     FEATURES.filter(({ name }) => name === 'consul'),
   )
   features.setState(kv, { stores: fake })

@@ -71,7 +71,7 @@ test('every declared route has a handler', async () => {
   expect(unhandled).toEqual([])
 })
 
-const ALWAYS_ON = ['locks', 'services', 'channels', 'sharding', 'doctor', 'monitoring']
+const ALWAYS_ON = ['locks', 'services', 'channels', 'sharding', 'doctor', 'monitoring', 'history']
 
 test.each([
   { settings: {}, expected: [] },

@@ -50,6 +50,10 @@ import { MAX_CONNECTIONS, MAX_PARTIAL_FRAME_BYTES } from '../../src/agent/net/st
 import { MAX_PENDING_STORE_BYTES } from '../../src/features/kv/core/row-services.ts'
 import { MAX_GROUP_COMMIT_BYTES } from '../../src/features/kv/core/store/commit-queue.ts'
 import { MAX_CONFIGURATION_BYTES } from '../../src/agent/configuration/configuration-file.ts'
+import { MAX_ITEMS, TOTAL_BUDGET_BYTES } from '../../src/features/history/agent/cluster-history.ts'
+import { SEGMENT_BYTES } from '../../src/features/history/agent/history-files.ts'
+import { EPHEMERAL_CHARS } from '../../src/features/history/agent/history-log.ts'
+import { MAX_EXCERPT_BYTES } from '../../src/features/history/agent/messages.ts'
 import { MAX_NESTING_DEPTH } from '../../src/base/json.ts'
 import { MAX_TOPOLOGY_BYTES } from '../../src/features/planner/cli/topology-source.ts'
 import { MAX_RUN_DAYS } from '../../simulations/command/common-schema.ts'
@@ -187,6 +191,12 @@ const limits: Readonly<Record<string, string>> = {
   'RPC handshake timeout': formatSeconds(HANDSHAKE_TIMEOUT_MS),
   'RPC requests in flight per peer': formatBytes(MAX_IN_FLIGHT_REQUEST_BYTES),
   'Unread RPC response timeout': formatSeconds(SEND_STALL_TIMEOUT_MS),
+  "An agent's [history](history.md) on disk, for each of seven kinds of entry": formatBytes(
+    2 * SEGMENT_BYTES,
+  ),
+  'That of an ephemeral agent, for each kind': formatBytes(EPHEMERAL_CHARS),
+  'Entries that one agent sends for `murmur history`': `${formatBytes(MAX_EXCERPT_BYTES)}, and its share of ${formatBytes(TOTAL_BUDGET_BYTES)}`,
+  'Lines of a timeline': formatCount(MAX_ITEMS),
   'Configuration file': formatBytes(MAX_CONFIGURATION_BYTES),
   'Scenario file': formatBytes(MAX_SCENARIO_BYTES),
   'Scenario file with its aliases expanded': `${formatCount(MAX_EXPANDED_SIZE)} values and characters`,

@@ -17,6 +17,7 @@ import { readBody } from './body.ts'
 import { MAX_BODY_BYTES } from './upload-memory.ts'
 import { serveChangeRequest } from './keyspace-drops.ts'
 import { findChangeState } from '../../reports/change-state.ts'
+import { addEarlierOutages } from './earlier-outages.ts'
 import { EventStream } from './event-stream.ts'
 import { serveExplanation } from './explain.ts'
 import type { IncomingMessage } from 'node:http'
@@ -101,7 +102,8 @@ export function createKernelRoutes(
       createGossipTable(redacted.view(), sources.ring(), (hostId) => sources.evidence(hostId)),
     'GET /v1/info': () => createInfoReport(sources),
     'GET /v1/traffic': () => createTrafficReport(sources, sources.throughput),
-    'GET /v1/explain/:node': ({ params }) => serveExplanation(params.node, redacted),
+    'GET /v1/explain/:node': ({ params }) =>
+      addEarlierOutages(serveExplanation(params.node, redacted), sources),
 
     'GET /livez': () => ({ alive: true }),
     'GET /readyz': () => {

@@ -14,6 +14,7 @@ const AGENT_ENTRIES = [
   ...['state', 'rows', 'copies', 'witness.json', 'missed.json', 'services.json', 'agent.pid'],
   ...['left', 'rows-are-earlier', 'rows-were-lost', 'state-was-lost', 'maintenance.json'],
   ...['state/owner', 'rows/owner', 'copies/owner', 'local-token.json', 'scripts', 'api.json'],
+  'history',
 ]
 /** The keyring has its own permission rules, and may be a link to a file that other users need. */
 const KEYRING = 'keyring'

@@ -4,9 +4,10 @@ import type { Colours } from '../command-context.ts'
 import { NO_COLOURS } from '../command-context.ts'
 import { wrapParagraph } from '../terminal/clip.ts'
 import { formatSteps, type TextFormat } from './advice.ts'
+import { describeOutageCause } from './outage-causes.ts'
 import { formatPhi, noteCrashProof } from './phi.ts'
-import { formatPaddedTable } from './table.ts'
-import { formatAge, formatClockTime, formatDateTime } from './time.ts'
+import { formatPaddedTable, formatTable } from './table.ts'
+import { formatAge, formatClockTime, formatDateTime, formatElapsed } from './time.ts'
 import { formatWait } from './tolerated-silence.ts'
 
 const STATE_PHRASES: Readonly<Record<string, string>> = {
@@ -46,6 +47,7 @@ export function formatExplanation(
     ...wrapParagraph(formatReporters(explanation), columns),
     ...describeWait(explanation).flatMap((sentence) => wrapParagraph(sentence, columns)),
     '',
+    ...formatEarlierOutages(explanation),
     ...formatEvidence(explanation.evidence, now, colours, columns),
     '',
     ...(steps.length === 0 ? [] : ['Steps:', ...steps, '']),
@@ -93,6 +95,16 @@ function describeWait({ verdict, toleratedSilence }: Explanation): string[] {
   const condition =
     verdict === 'suspect' ? 'If it stays silent' : 'If it falls silent and others confirm that'
   return [`${condition}, it is marked down ${formatWait(toleratedSilence)}.`]
+}
+
+function formatEarlierOutages({ earlierOutages = [] }: Explanation): string[] {
+  if (earlierOutages.length === 0) return []
+  const rows = earlierOutages.map(({ from, to, cause }) => [
+    formatDateTime(from),
+    to === null ? 'end not seen' : `for ${formatElapsed(to - from)}`,
+    describeOutageCause(cause),
+  ])
+  return ['Earlier outages:', ...formatTable(rows), '']
 }
 
 function formatEvidence(

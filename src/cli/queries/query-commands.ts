@@ -195,11 +195,12 @@ Examples:
 function defineEventsCommand(program: Command, context: CommandContext): void {
   defineQueryCommand(program, 'events', 'stream the events of an agent, one per line')
     .option('--all', 'include debug events; --json always includes them')
-    .option('--since <ID>', 'start after this event (the id field of --json)')
+    .option('--since <ID>', 'start after this event (the id field of --json), or at 0')
     .addHelpText(
       'after',
       `
 If the connection breaks, the command reconnects and resumes with the next event. Ctrl-C stops it.
+For a range of time, and for all agents, use murmur history.
 
 Examples:
   murmur events

@@ -300,6 +300,8 @@ describe('responses match the OpenAPI document', () => {
       status: 200,
     },
     { route: 'GET /v1/top-keys', path: '/v1/top-keys?seconds=1', body: undefined, status: 200 },
+    { route: 'GET /v1/history', path: '/v1/history', body: undefined, status: 200 },
+    { route: 'POST /v1/convergence', path: '/v1/convergence', body: undefined, status: 200 },
     { route: 'GET /v1/latency', path: '/v1/latency', body: undefined, status: 200 },
     { route: 'DELETE /v1/kv/:keyspace/:key', path: '/v1/kv/shop/a', body: undefined, status: 200 },
     {

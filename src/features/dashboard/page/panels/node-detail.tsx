@@ -3,7 +3,8 @@
  * evidence in order.
  */
 import { findOutages, findUpSince, type OutagePeriod } from './outages.ts'
-import type { EvidenceEntry } from '../../../../client/response-schemas.ts'
+import type { Explanation } from '../../../../client/response-schemas.ts'
+import { describeOutageCause } from '../../../../cli/layout/outage-causes.ts'
 import { describeSuspicion, formatPhi } from '../../../../cli/layout/phi.ts'
 import { formatElapsed, formatMillis } from '../../../../cli/layout/time.ts'
 import {
@@ -49,8 +50,14 @@ export function NodeDetail({ node, view }: NodeDetailProps) {
         <p key={outage.from}>{formatOutage(name, outage, view.time)}</p>
       ))}
       {explanation !== undefined && explanation.since !== null && outages.length === 0 && (
-        <p>{`${name} has been up since ${formatUpSince(explanation.evidence, view)}.`}</p>
+        <p>{`${name} has been up since ${formatUpSince(explanation, view)}.`}</p>
       )}
+      {explanation?.earlierOutages
+        ?.toReversed()
+        .slice(0, MAX_OUTAGES_SHOWN - outages.length)
+        .map((outage) => (
+          <p key={outage.from}>{formatEarlierOutage(name, outage, view)}</p>
+        ))}
       {explanation !== undefined && (
         <StepList steps={formatStepTexts(explanation)} advice={explanation} />
       )}
@@ -131,8 +138,9 @@ function listMoves({ hostId }: ViewNode, { moves }: DashboardView) {
   return moves.moves.filter(({ hostIds, stage }) => stage !== 'back' && hostIds.includes(hostId))
 }
 
-function formatUpSince(evidence: readonly EvidenceEntry[], { self, time }: DashboardView): string {
-  const from = findUpSince(evidence)
+function formatUpSince(explanation: Explanation, { self, time }: DashboardView): string {
+  const { evidence, earlierOutages = [], since } = explanation
+  const from = findUpSince(evidence) ?? (earlierOutages.length > 0 ? since : null) ?? undefined
   return from === undefined ? `${self.name} first saw it` : formatTimeOfDay(from, time)
 }
 
@@ -140,4 +148,11 @@ function formatOutage(name: string, { from, to, cause }: OutagePeriod, now: numb
   const since = formatTimeOfDay(from, now)
   if (to === null) return `${name} has been unavailable since ${since}. Cause: ${cause}.`
   return `${name} was unavailable from ${since} to ${formatTimeOfDay(to, now)}, for ${formatElapsed(to - from)}. Cause: ${cause}.`
+}
+
+function formatEarlierOutage(name: string, outage: OutagePeriod, view: DashboardView): string {
+  const cause = describeOutageCause(outage.cause)
+  if (outage.to !== null) return formatOutage(name, { ...outage, cause }, view.time)
+  const from = formatTimeOfDay(outage.from, view.time)
+  return `${name} was unavailable from ${from}, and still was when ${view.self.name} stopped. Cause: ${cause}.`
 }

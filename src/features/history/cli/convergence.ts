@@ -1,0 +1,40 @@
+/** Implements `murmur convergence`. */
+import { escapeDeep } from '../../../base/escape-text.ts'
+import { callAgent } from '../../../cli/client/api.ts'
+import { resolveTargetUrl } from '../../../cli/client/target.ts'
+import { printLine, type CommandContext } from '../../../cli/command-context.ts'
+import { CommandFailure } from '../../../cli/failure.ts'
+import { printResult } from '../../../cli/queries/print-response.ts'
+import type { QueryOptions } from '../../../cli/query-options.ts'
+import { DEFAULT_PROBE_SECONDS, type ConvergenceResponse } from '../../../client/history-schemas.ts'
+import { formatConvergence, formatProbeLine } from './convergence-layout.ts'
+
+/** The agent's last survey of the members may end this long after the timeout. */
+const SURVEY_SECONDS = 40
+
+export interface ConvergenceOptions extends QueryOptions {
+  readonly count?: number
+  readonly timeout?: number
+}
+
+/** @throws {CommandFailure} without a message, if a member is unreached or differs */
+export async function measureConvergence(
+  options: ConvergenceOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { count = 1, timeout: seconds = DEFAULT_PROBE_SECONDS, json } = options
+  const url = resolveTargetUrl(options.api, context)
+  const timeoutMs = (seconds + SURVEY_SECONDS) * 1000
+  const probes: ConvergenceResponse[] = []
+  while (probes.length < count) {
+    const probe = await callAgent(url, 'POST /v1/convergence', { seconds }, { timeoutMs })
+    probes.push(probe)
+    if (count > 1 && !json)
+      printLine(context.out, `Probe ${probes.length}: ${formatProbeLine(escapeDeep(probe))}`)
+  }
+  const hasFailed = probes.some(({ converged }) => converged === false)
+  const converged = probes.every((probe) => probe.converged === null) ? null : !hasFailed
+  const lines = [...(count > 1 ? [''] : []), ...formatConvergence(escapeDeep(probes))]
+  printResult({ converged, probes }, lines, options, context)
+  if (hasFailed) throw new CommandFailure('')
+}

@@ -1,0 +1,66 @@
+/** Declares `murmur history` and `murmur convergence`. */
+import type { Command } from 'commander'
+import type { CommandContext } from '../../../cli/command-context.ts'
+import type { FeatureCommands } from '../../../cli/feature-commands.ts'
+import { integerParser } from '../../../cli/numbers.ts'
+import { defineQueryCommand } from '../../../cli/query-options.ts'
+import type { ConvergenceOptions } from './convergence.ts'
+import type { HistoryOptions } from './history.ts'
+
+export const commands: FeatureCommands = {
+  groups: { 'Inspect and operate': [addHistoryCommand, addConvergenceCommand] },
+}
+
+/** Each probe takes one of the 4,096 events that an agent retains for its followers. */
+const MAX_PROBES = 100
+
+function addHistoryCommand(program: Command, context: CommandContext): void {
+  defineQueryCommand(program, 'history', 'show what happened, as all agents recorded it')
+    .argument('[node]', 'only what concerns this node: a name, host ID or address')
+    .option('--since <TIME>', 'the start (default: an hour before the end)')
+    .option('--until <TIME>', 'the end (default: now)')
+    .addHelpText('after', HISTORY_NOTES)
+    .action(async (node: string | undefined, options: HistoryOptions) => {
+      const { printHistory } = await import('./history.ts')
+      await printHistory(node, options, context)
+    })
+}
+
+const HISTORY_NOTES = `
+TIME is a time of day (03:10), an age (90s, 30m, 2h, 7d), or ISO 8601. Without a zone, it is in
+the time zone of this command, like the output. What several agents recorded is one line.
+
+The settings historyEpochs and historyBytes mean something else: they limit the past ring records,
+and have no effect on this history.
+
+Examples:
+  murmur history --since 03:00 --until 03:30
+  murmur history n3 --since 30d
+  murmur history --since 1d --json | jq '.items[] | select(.event == "member.down")'
+`
+
+function addConvergenceCommand(program: Command, context: CommandContext): void {
+  defineQueryCommand(program, 'convergence', 'measure how fast gossip reaches every member')
+    .option('--count <N>', 'send this many probes (default: 1)', integerParser(1, MAX_PROBES))
+    .option(
+      '--timeout <SECONDS>',
+      'wait up to this long for each probe (default: 10)',
+      integerParser(1, 120),
+    )
+    .addHelpText('after', CONVERGENCE_NOTES)
+    .action(async (options: ConvergenceOptions) => {
+      const { measureConvergence } = await import('./convergence.ts')
+      await measureConvergence(options, context)
+    })
+}
+
+const CONVERGENCE_NOTES = `
+The agent publishes a probe by ordinary gossip, and then asks each member when it arrived. The exit
+status is 1 if a member did not get it, or still has other members or another ring at the timeout.
+Members that are down, run an older version or only gossip are unmeasured, and fail nothing.
+
+Examples:
+  murmur convergence
+  murmur convergence --count 20 --api n2
+  murmur convergence --json | jq '.probes[].slowestMs'
+`

@@ -1,0 +1,82 @@
+/** An entry of an agent's history, and the line of text in which it is stored and sent. */
+import { tryParseJson } from '../../../base/json.ts'
+import type { Millis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
+
+export interface HistoryEntry {
+  /** Epoch milliseconds, on the clock of the agent that recorded it. */
+  readonly time: number
+  readonly event: string
+  /** The node that it is about. Both fields are empty if it is about the whole ring. */
+  readonly hostId: HostId
+  readonly name: string
+  /** A code, or the reasons of a ring change. */
+  readonly detail: string
+  /** The length of a stall or a suspicion, or the size of a clock step. Otherwise 0. */
+  readonly millis: Millis
+  /** The names of the nodes that a ring change concerns. */
+  readonly mentions: readonly string[]
+}
+
+/**
+ * Each topic has a size limit of its own, so that a flood displaces only its like. `flapping` takes
+ * the further entries about a node that already has many in `members`.
+ */
+export const TOPICS = [
+  ...(['runs', 'members', 'flapping', 'suspicions'] as const),
+  ...(['stalls', 'ring', 'findings'] as const),
+] as const
+export type Topic = (typeof TOPICS)[number]
+
+/** Selects entries. An entry is about a node if either list names it, or both are empty. */
+export interface HistoryFilter {
+  readonly since: number
+  readonly until: number
+  readonly topics: readonly Topic[]
+  /** Host IDs or names. */
+  readonly subjects: readonly string[]
+  readonly mentions: readonly string[]
+}
+
+/** The line starts with its line break, so that one that a crash has torn does not spoil the next. */
+export function formatEntry(entry: HistoryEntry): string {
+  const { time, event, hostId, name, detail, millis, mentions } = entry
+  return `\n${JSON.stringify([Math.round(time), event, hostId, name, detail, Math.round(millis), ...mentions])}`
+}
+
+/** Splits text into the lines of `formatEntry`, without their line breaks. */
+export function splitLines(text: string): string[] {
+  return text.split('\n').filter((line) => line !== '')
+}
+
+/** Reads only a line's time, which is much cheaper than parsing it. NaN if the line is corrupt. */
+export function readTime(line: string): number {
+  return line.startsWith('[') ? Number(line.slice(1, line.indexOf(','))) : NaN
+}
+
+/** @returns undefined if the line is corrupt */
+export function parseEntry(line: string): HistoryEntry | undefined {
+  const fields = tryParseJson(line)
+  if (!Array.isArray(fields)) return undefined
+  const [time, event, hostId, name, detail, millis, ...mentions]: readonly unknown[] = fields
+  if (!isInteger(time) || !isInteger(millis) || !mentions.every(isText)) return undefined
+  if (!isText(event) || !isText(hostId) || !isText(name) || !isText(detail)) return undefined
+  return { time, event, hostId, name, detail, millis, mentions }
+}
+
+export function matchesFilter(line: string, filter: HistoryFilter): boolean {
+  const { since, until, subjects, mentions } = filter
+  const time = readTime(line)
+  if (!(time >= since && time <= until)) return false
+  const entry = parseEntry(line)
+  if (entry === undefined) return false
+  return (
+    subjects.length + mentions.length === 0 ||
+    subjects.includes(entry.hostId) ||
+    subjects.includes(entry.name) ||
+    entry.mentions.some((name) => mentions.includes(name))
+  )
+}
+
+const isText = (value: unknown): value is string => typeof value === 'string'
+const isInteger = (value: unknown): value is number => Number.isSafeInteger(value)

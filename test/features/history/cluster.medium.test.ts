@@ -1,0 +1,206 @@
+/** Tests `murmur history` and `murmur convergence` with real agents. */
+import { expect, test } from '@jest/globals'
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import * as v from 'valibot'
+import { configurationOf } from '../../../src/agent/configuration/configuration.ts'
+import type { Feature, Host } from '../../../src/agent/feature.ts'
+import { startAgent } from '../../../src/agent/start.ts'
+import { assertDefined, at } from '../../../src/base/assert.ts'
+import { encodeToBytes } from '../../../src/base/codec.ts'
+import { runCli } from '../../../src/cli/run.ts'
+import { historySchemas } from '../../../src/client/history-schemas.ts'
+import { responseSchemas } from '../../../src/client/response-schemas.ts'
+import type { Agent } from '../../../src/compose/agent.ts'
+import { probeResponse, type ProbeReport } from '../../../src/features/history/agent/messages.ts'
+import { feature as history } from '../../../src/features/history/index.ts'
+import { FEATURES } from '../../../src/features/list.ts'
+import { createFinding } from '../../../src/reports/finding.ts'
+import { setUpAgentFixture } from '../../agent/agent-fixture.ts'
+import { FakeContext } from '../../cli/fake-context.ts'
+import { until } from '../../harness/until.ts'
+
+/** No pause of the machine that runs the test makes a down. */
+const SETTINGS = { api: '127.0.0.1:0', encryption: 'off', phiAcceptablePause: 60_000 }
+const { base, start } = setUpAgentFixture({ ...SETTINGS, minFreeDisk: 0, proposerDelay: 100 })
+const Probes = v.object({ probes: v.array(historySchemas.convergence) })
+
+async function murmur(agent: Agent, ...args: string[]) {
+  const context = new FakeContext()
+  context.time = Date.now()
+  const code = await runCli([...args, '--api', agent.api], context)
+  return { code, out: context.out.text }
+}
+
+async function readHistory(agent: Agent, ...args: string[]) {
+  const { out } = await murmur(agent, 'history', ...args, '--json')
+  return v.parse(historySchemas.history, JSON.parse(out))
+}
+
+async function probe(agent: Agent, ...args: string[]) {
+  const { code, out } = await murmur(agent, 'convergence', ...args, '--json')
+  return { code, ...v.parse(Probes, JSON.parse(out)) }
+}
+
+const countUp = (agent: Agent) => agent.members().filter(({ liveness }) => liveness === 'up').length
+
+const untilRing = (...agents: Agent[]) =>
+  until(() => agents.every(({ node }) => node.status(0).epoch !== null))
+
+async function startThree(settings = {}): Promise<[Agent, Agent, Agent]> {
+  const n1 = await start('n1', settings)
+  const joining = { ...settings, seeds: [n1.address] }
+  const agents = [n1, await start('n2', joining), await start('n3', joining)] as const
+  await until(() => agents.every((agent) => countUp(agent) === 3))
+  return [...agents]
+}
+
+/** Starts an agent whose feature `history` is replaced, or absent as in an older version. */
+async function startVariant(seed: Agent, variant: Feature | undefined) {
+  const entries = [
+    ...FEATURES.filter(({ name }) => name === 'channels'),
+    ...(variant ? [{ name: 'history', load: () => Promise.resolve({ feature: variant }) }] : []),
+  ]
+  const own = { name: 'odd', bind: '127.0.0.1:0', dataDir: join(base, 'odd'), api: 'off' }
+  const configuration = configurationOf({ ...SETTINGS, ...own, seeds: [seed.address] })
+  const agent = await startAgent(entries, configuration, {})
+  await until(() => seed.members().some(({ hostId }) => hostId === agent.hostId))
+  return { [Symbol.asyncDispose]: () => agent.stop('now') }
+}
+
+test('an outage and its cause outlast a restart of all agents', async () => {
+  const [n1, n2, first] = await startThree()
+  const since = new Date(Date.now() + 1).toISOString()
+  await until(() => Date.now() > Date.parse(since))
+  await first.stop('drain')
+  await until(() => countUp(n1) === 2 && countUp(n2) === 2)
+  expect((await readHistory(n1)).missing).toMatchObject([{ name: 'n3', code: 'down' }])
+  const n3 = await start('n3', { bind: first.address, seeds: [n1.address] })
+  await until(() => [n1, n2, n3].every((agent) => countUp(agent) === 3))
+  const end = new Date().toISOString()
+  await Promise.all([n1, n2, n3].map((agent) => agent.stop('now')))
+
+  const [restarted] = await startThree()
+  const { items, agents, late } = await readHistory(
+    restarted,
+    'n3',
+    '--since',
+    since,
+    '--until',
+    end,
+  )
+  expect({ agents, late }).toEqual({ agents: 3, late: [] })
+  expect(items.filter(({ event }) => /^member.(up|down)/.test(event))).toMatchObject([
+    { event: 'member.down', detail: 'stop', agents: 2, own: [{ event: 'agent.stopping' }] },
+    { event: 'member.up', agents: 2, own: [{ event: 'agent.ready' }] },
+  ])
+  expect(new Set(items.map(({ node }) => node))).toEqual(new Set(['n3']))
+  expect((await readHistory(restarted, '--since', '1d')).late).toHaveLength(3)
+  expect((await murmur(restarted, 'history', 'n3')).code).toBe(0)
+  expect((await murmur(restarted, 'history', 'nobody')).code).toBe(1)
+
+  const { out } = await murmur(restarted, 'explain', 'n3', '--json')
+  const { earlierOutages } = v.parse(responseSchemas.explanation, JSON.parse(out))
+  expect(earlierOutages).toMatchObject([{ cause: 'stop', to: expect.any(Number) }])
+})
+
+test("it keeps ring changes and the codes of findings, but no setting's value or finding's text", async () => {
+  const agent = await start('n1', { expect: 1 })
+  await untilRing(agent)
+  await murmur(agent, 'config', 'set', 'app.password', 'secret-value', '--wait')
+  const { findings } = agent as unknown as Host
+  const listEvents = async () => (await readHistory(agent)).items.map(({ event }) => event)
+  findings.report({ ...createFinding('node.stalled', { pauses: 3, longestMs: 1 }), what: 'secret' })
+  await until(async () => (await listEvents()).includes('finding.started'))
+  findings.clear('node.stalled')
+  await until(async () => (await listEvents()).includes('finding.ended'))
+  await agent.stop('now')
+  const folder = join(base, 'n1', 'history')
+  const stored = readdirSync(folder).map((name) => readFileSync(join(folder, name), 'utf8'))
+  expect(stored.join()).toContain('app.password')
+  expect(stored.join()).not.toContain('secret')
+})
+
+test('an agent without a disk remembers, and one with a broken history still runs', async () => {
+  const first = await start('n1')
+  await first.ready
+  await first.stop('now')
+  writeFileSync(join(base, 'n1', 'history', 'owner'), '\0\0')
+  const n1 = await start('n1')
+  const n2 = await start('n2', { ephemeral: true, dataDir: undefined, seeds: [n1.address] })
+  await until(() => countUp(n1) === 2)
+  const { items } = await readHistory(n1)
+  const starts = items.filter((it) => [it, ...it.own].some(({ event }) => event === 'agent.ready'))
+  expect(new Set(starts.map(({ node }) => node))).toEqual(new Set(['n1', 'n2']))
+  expect(existsSync(join((n2 as unknown as Host).configuration.dataDir, 'history'))).toBe(false)
+})
+
+test('a probe reaches every member, causes one event, and changes no ring', async () => {
+  const [n1, n2, n3] = await startThree({ expect: 3 })
+  await untilRing(n1, n2, n3)
+  let events = 0
+  n2.on('member.facts', ({ details }) => (events += Number(details.keys.includes('murmur.probe'))))
+  const { epoch } = n1.node.status(0)
+  const { code, probes } = await probe(n1, '--count', '2', '--timeout', '120')
+  expect({ code, events }).toEqual({ code: 0, events: 2 })
+  const reached = { millis: expect.any(Number), differs: [] }
+  const expected = { converged: true, epoch, members: [reached, reached], unmeasured: [] }
+  expect(probes).toMatchObject([expected, expected])
+})
+
+test('down and older members are unmeasured, and fail nothing', async () => {
+  const n1 = await start('n1')
+  const n2 = await start('n2', { seeds: [n1.address] })
+  await until(() => countUp(n1) === 2 && countUp(n2) === 2)
+  await n2.stop('drain')
+  await until(() => countUp(n1) === 1)
+  await using _older = await startVariant(n1, undefined)
+  const unmeasured = [
+    { name: 'n2', code: 'down' },
+    { name: 'odd', code: 'older' },
+  ]
+  expect(await probe(n1)).toMatchObject({ code: 0, probes: [{ converged: null, unmeasured }] })
+  expect(await readHistory(n1)).toMatchObject({ agents: 1, missing: unmeasured })
+})
+
+test.each<{ change: Partial<ProbeReport>; code: number; expected: object }>([
+  { change: { ageMicros: null }, code: 1, expected: { members: [{ millis: null }] } },
+  { change: { membersDigest: 1 }, code: 1, expected: { members: [{ differs: ['members'] }] } },
+  { change: { ringDigest: 'other' }, code: 1, expected: { members: [{ differs: ['ring'] }] } },
+  { change: { generation: 1 }, code: 0, expected: { unmeasured: [{ code: 'restarted' }] } },
+])('a member that reports $change gives the status $code', async ({ change, code, expected }) => {
+  const n1 = await start('n1', { expect: 1 })
+  await untilRing(n1)
+  await using _odd = await startVariant(n1, {
+    async open(host) {
+      const state = assertDefined(await history.open?.(host), 'a state')
+      const answer = () => {
+        const report = { ...state.receiver.report(n1.hostId, ''), ageMicros: 0, ...change }
+        return Promise.resolve(encodeToBytes(probeResponse, report, 1000))
+      }
+      return { start: () => at(host.features.states, 0).peerRpc?.serve('history', { answer }) }
+    },
+  })
+  await until(() => n1.members().every(({ state }) => state === 'normal'))
+  expect(await probe(n1, '--timeout', '1')).toMatchObject({ code, probes: [expected] })
+})
+
+test('a second probe and a fifth survey are refused only while the others run', async () => {
+  const n1 = await start('n1')
+  const release = Promise.withResolvers<undefined>()
+  const answer = () => release.promise.then(() => new Uint8Array())
+  await using _slow = await startVariant(n1, {
+    open: (host) => ({
+      start: () => at(host.features.states, 0).peerRpc?.serve('history', { answer }),
+    }),
+  })
+  const send = async (method: string, path: string) =>
+    (await fetch(`http://${n1.api}/v1/${path}`, { method })).status
+  const sendProbe = () => send('POST', 'convergence?seconds=1')
+  const probes = [sendProbe(), sendProbe()]
+  const surveys = Array.from({ length: 5 }, () => send('GET', 'history'))
+  expect([await Promise.race(probes), await Promise.race(surveys)]).toEqual([409, 429])
+  release.resolve(undefined)
+  await Promise.all([...probes, ...surveys])
+  expect([await sendProbe(), await send('GET', 'history')]).toEqual([200, 200])
+})
