@@ -105,6 +105,7 @@ has the present settings and those that you name, from the seeds 1-10.
 
 Examples:
   murmur simulate cluster --set phiThreshold=4,12 --profile wan
+  murmur simulate cluster --set phiAcceptablePause=3000,7000 --since 30d
   murmur simulate cluster --nodes 600 --save fleet.yaml
 `
 
@@ -120,6 +121,12 @@ function addClusterCommand(simulate: Command, context: CommandContext): void {
       (text) => text.split(',').map((each) => parseCount(each.trim())),
     )
     .option('--save <FILE>', 'write the scenario to a YAML file, which runs without the cluster')
+    .addOption(
+      new Option(
+        '--since <TIME>',
+        "also replay the pauses in the cluster's history since then, such as 30d",
+      ).conflicts(['csv', 'measure', 'allMeasures']),
+    )
     .addHelpText('after', CLUSTER_HELP)
   addCommonOptions(command).action(async (options: ClusterOptions) => {
     const { simulateCluster } = await import('./cluster/simulate-cluster.ts')

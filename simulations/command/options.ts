@@ -55,6 +55,8 @@ export interface ClusterOptions extends SimulateOptions {
   readonly api?: string
   /** The scenario file to write. */
   readonly save?: string
+  /** Replays the real pauses from this time on. */
+  readonly since?: string
   /** The sizes to simulate in place of the cluster's own. */
   readonly nodes?: readonly number[]
 }

@@ -132,6 +132,7 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
     'src/features/kv/cli/rows/csv.ts',
     // `simulate cluster` asks an agent.
     ...['src/cli/query-options.ts', 'src/cli/queries/cluster-survey.ts'],
+    'src/cli/queries/fetch-history.ts',
   ],
   'simulations/replay': [...AGENT_LAYERS, 'src/features/recording', ...cliOutputModules],
 }

@@ -15,6 +15,8 @@ export interface ClusterModel {
   readonly text: string
   /** Sentences about what was read, and what is assumed. */
   readonly notes: readonly string[]
+  /** The scenario's name for the agent that was asked, if the nodes are the cluster's own. */
+  readonly selfName: string
 }
 
 /** That of the scenario `wan`. An agent reports only the mean of its round trips. */
@@ -59,7 +61,8 @@ export function modelCluster(survey: ClusterSurvey, count: number | undefined): 
     if (isCollection(node) && path.length > 3) node.flow = true
   })
   const comment = notes.flatMap((note) => formatParagraph(note)).map((line) => `# ${line}\n`)
-  return { text: comment.join('') + document.toString({ lineWidth: 0 }), notes }
+  const selfName = (members.find(({ isSelf }) => isSelf) ?? at(members, 0)).name
+  return { text: comment.join('') + document.toString({ lineWidth: 0 }), notes, selfName }
 }
 
 /** Whether two such files differ at most in what varies between calls: comments, delays and the count. */

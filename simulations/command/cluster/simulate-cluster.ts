@@ -19,6 +19,7 @@ import { simulateFile } from '../simulation.ts'
 import { parseSeeds, singleSeed } from '../sweep/seeds.ts'
 import { formatParagraph } from '../text-layout.ts'
 import { isSameModel, modelCluster } from './model.ts'
+import { RealPauseStudy } from './real-pause-study.ts'
 import { formatApplySteps, formatTradeOff, type PresentSettings } from './trade-off.ts'
 
 const DEFAULT_SEEDS = parseSeeds('1-10')
@@ -26,13 +27,21 @@ const FILE_NAME = 'cluster.yaml'
 
 /** @throws {CommandFailure} if the agent cannot be asked, or a run fails */
 export async function simulateCluster(
-  { api, save, nodes, ...options }: ClusterOptions,
+  { api, save, nodes, since, ...options }: ClusterOptions,
   context: CommandContext,
 ): Promise<void> {
   if (save !== undefined && !/\.ya?ml$/i.test(save))
     throw usageError(`--save ${escapeText(save)}: the file is YAML, so name it *.yaml.`)
   const survey = await surveyCluster(api, context)
-  const { text, notes } = modelCluster(survey, nodes?.[0])
+  const model = modelCluster(survey, nodes?.[0])
+  const { profile, ...changed } = survey.settings
+  const settings = createGossipSettings(profile, changed)
+  const replay =
+    since === undefined
+      ? undefined
+      : await RealPauseStudy.fetch({ api, since }, survey, settings, context)
+  const { text } = model
+  const notes = [...model.notes, ...(replay?.notes ?? [])]
   const file = save ?? join(options.data ?? (await createTemporaryFolder()), FILE_NAME)
   const wasWritten = await keepScenario(file, text, context)
   const kept = `The round trips are those that ${escapeText(file)} already had. Delete it to use the present ones.`
@@ -41,12 +50,8 @@ export async function simulateCluster(
   else context.out.write(`${introduction.flatMap((note) => formatParagraph(note)).join('\n')}\n\n`)
   if (wasWritten && save !== undefined) warn([`wrote ${escapeText(save)}.`], context)
 
-  const { profile, ...changed } = survey.settings
   const present = Object.fromEntries(
-    Object.entries({ profile, ...createGossipSettings(profile, changed) }).map(([name, value]) => [
-      name,
-      String(value),
-    ]),
+    Object.entries({ profile, ...settings }).map(([name, value]) => [name, String(value)]),
   )
   const set = [
     ...(options.profile === undefined ? [] : [`profile=${options.profile}`]),
@@ -66,9 +71,10 @@ export async function simulateCluster(
     },
     context,
     (groups) => ({
-      tables: formatTradeOff(groups, present, context),
+      tables: formatTradeOff(groups, present, context, replay?.describeRow),
       advice: formatApplySteps(groups, present, named, survey.isTunable, context),
     }),
+    replay?.run,
   )
 }
 

@@ -36,10 +36,14 @@ const LEGEND = [
   ],
 ] as const
 
+const REPLAY_LEGEND = ['downs', 'how many of the real pauses cause a down, on average'] as const
+
+/** @param describeReplay gives a row's result of the replay of real pauses, if there was one */
 export function formatTradeOff(
   groups: readonly RunGroup[],
   present: PresentSettings,
   context: CommandContext,
+  describeReplay?: (group: RunGroup) => string,
 ): string[] {
   const colours = createColours(context)
   const varied = Object.keys(groups[0]?.varied ?? {})
@@ -65,16 +69,19 @@ export function formatTradeOff(
           ? UNFINISHED
           : formatMeasureValue(group.spreads[name]?.[statistic], getMeasure(name).unit),
       ),
+      ...(describeReplay ? [describeReplay(group)] : []),
     ]
   })
+  const replayColumns = describeReplay ? [REPLAY_LEGEND] : []
   const keys = labels.length === 0 ? ['settings'] : labels
   const legend = [
     ...(labels.length === 0 ? [] : [['*', 'the present settings'] as const]),
     ...LEGEND,
+    ...replayColumns,
   ]
   return [
     ...formatIndentedTable(
-      [...keys, ...columns.map(([header]) => header)],
+      [...keys, ...[...columns, ...replayColumns].map(([header]) => header)],
       rows,
       colours,
       keys.length,

@@ -25,6 +25,8 @@ export interface Sweep extends RequestedMeasures {
   readonly summarize?:
     | ((groups: readonly RunGroup[]) => { readonly tables: string[]; readonly advice: string[] })
     | undefined
+  /** Makes further runs after a complete sweep. Its result is added to the JSON output. */
+  readonly followUp?: ((sweep: Sweep) => Promise<object>) | undefined
   /** The command that reproduces the sweep. */
   readonly command: string
 }

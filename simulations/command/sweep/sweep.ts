@@ -86,6 +86,7 @@ export async function runSweep(
     await (backup === undefined ? folder?.close() : closeBackup(backup, keptBackup !== undefined))
   }
 
+  if (outcome.runs === outcome.planned) outcome = { ...outcome, ...(await sweep.followUp?.(sweep)) }
   const results =
     isReplayed && outcome.runs === outcome.planned
       ? await completeResults(first, sweep, recorded, context)

@@ -148,6 +148,25 @@ test('a probe reaches every member, causes one event, and changes no ring', asyn
   expect(probes).toMatchObject([expected, expected])
 })
 
+test('the report has both curves, and a simulation replays a pause from the history', async () => {
+  const agents = await startThree()
+  const [n1, n2] = agents
+  await until(() => n1.node.view(n1.now()).members.every(({ self, rtt }) => self || rtt !== null))
+  const report = join(base, 'convergence.html')
+  expect((await probe(n1, '--timeout', '120', '--report', report)).code).toBe(0)
+  const [, csv = ''] =
+    /"data:text\/csv;charset=utf-8,([^"]*)"/.exec(readFileSync(report, 'utf8')) ?? []
+  expect(decodeURIComponent(csv)).toMatch(/^simulated,[\d.]+,1$[^]*^measured,[\d.]+,1$/m)
+
+  const state = (n2 as unknown as Host).features.get(history)
+  state.onEvent?.({ kind: 'node.stalled', millis: 100_000 })
+  const study = ['--since', '1h', '--seeds', '1-2', '--set', 'phiAcceptablePause=120000', '--json']
+  const { out } = await murmur(n1, 'simulate', 'cluster', '--data', join(base, 'runs'), ...study)
+  expect(JSON.parse(out)).toMatchObject({
+    replay: { rows: [{ downs: [1, 1] }, { downs: [0, 0] }] },
+  })
+})
+
 test('down and older members are unmeasured, and fail nothing', async () => {
   const n1 = await start('n1')
   const n2 = await start('n2', { seeds: [n1.address] })

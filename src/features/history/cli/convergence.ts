@@ -15,6 +15,7 @@ const SURVEY_SECONDS = 40
 export interface ConvergenceOptions extends QueryOptions {
   readonly count?: number
   readonly timeout?: number
+  readonly report?: string
 }
 
 /** @throws {CommandFailure} without a message, if a member is unreached or differs */
@@ -24,6 +25,11 @@ export async function measureConvergence(
 ): Promise<void> {
   const { count = 1, timeout: seconds = DEFAULT_PROBE_SECONDS, json } = options
   const url = resolveTargetUrl(options.api, context)
+  const { api, report } = options
+  if (report !== undefined) {
+    const { prepareOutputFiles } = await import('../../../../simulations/command/output-files.ts')
+    await prepareOutputFiles({ report }, context)
+  }
   const timeoutMs = (seconds + SURVEY_SECONDS) * 1000
   const probes: ConvergenceResponse[] = []
   while (probes.length < count) {
@@ -36,5 +42,10 @@ export async function measureConvergence(
   const converged = probes.every((probe) => probe.converged === null) ? null : !hasFailed
   const lines = [...(count > 1 ? [''] : []), ...formatConvergence(escapeDeep(probes))]
   printResult({ converged, probes }, lines, options, context)
+  if (report !== undefined) {
+    const { writeConvergenceReport } =
+      await import('../../../../simulations/command/cluster/convergence-report.ts')
+    await writeConvergenceReport(probes, { api, report }, context)
+  }
   if (hasFailed) throw new CommandFailure('')
 }

@@ -47,6 +47,7 @@ function addConvergenceCommand(program: Command, context: CommandContext): void 
       'wait up to this long for each probe (default: 10)',
       integerParser(1, 120),
     )
+    .option('--report <FILE>', "write an HTML report with the curve, beside the simulator's")
     .addHelpText('after', CONVERGENCE_NOTES)
     .action(async (options: ConvergenceOptions) => {
       const { measureConvergence } = await import('./convergence.ts')
@@ -61,6 +62,6 @@ Members that are down, run an older version or only gossip are unmeasured, and f
 
 Examples:
   murmur convergence
-  murmur convergence --count 20 --api n2
+  murmur convergence --count 20 --report convergence.html
   murmur convergence --json | jq '.probes[].slowestMs'
 `
