@@ -138,6 +138,10 @@ const latency = v.looseObject({
           dictionary(v.string(), v.number()),
           "The rows that failed, by [error code](api.md#kv). A client's own mistakes are left out.",
         ),
+        stalled: described(
+          v.optional(v.literal(true)),
+          'Set while the node reports `node.stalled`. Its clients then wait longer than it measures.',
+        ),
       }),
     ),
     'Sorted by name.',

@@ -48,6 +48,15 @@ function formatRow(...cells: readonly string[]): string {
 const HEADER_ROW = formatRow('Address', 'Rack', 'Status', 'State', 'Load', 'Owns', 'Token')
 
 describe('ring', () => {
+  test.each([11, 12, 40])('a rack name of %i characters stays a column of its own', (length) => {
+    const rack = 'r'.repeat(length)
+    const [header = '', , row = ''] = formatRing(
+      createRingResponse([node(1, ['3'], { rack })]),
+    ).slice(3)
+    expect(row.split(/ +/).slice(1, 3)).toEqual([rack, 'Up'])
+    expect(row.indexOf('Up')).toBe(header.indexOf('Status'))
+  })
+
   test('prints the last token, then one row per token in order, then the warning', () => {
     const ring = createRingResponse([
       node(1, ['-5', '12'], { owns: 0.25, load: 103546.88 }),

@@ -155,7 +155,7 @@ function spreadLike(members: readonly SurveyedMember[], count: number): object {
 }
 
 function describeModel(
-  { members, downCount, differing }: ClusterSurvey,
+  { members, downCount, applicationHostCount, differing }: ClusterSurvey,
   { ownDc, local, remote }: RoundTrips,
 ): string[] {
   const self = escapeText(members.find(({ isSelf }) => isSelf)?.name ?? 'the agent')
@@ -182,5 +182,10 @@ function describeModel(
     `Read from ${self}: ${formatCount(members.length, 'running member')} in ${formatCount(remote.size + 1, 'datacenter')}` +
       `${downCount > 0 ? `, without ${downCount} down` : ''}${measured.length > 0 ? `; round trips of ${measured.join(', ')}` : ''}.`,
     `Assumed: ${assumed.join('; ')}.`,
+    ...(applicationHostCount === 0
+      ? []
+      : [
+          `Left out: ${formatCount(applicationHostCount, 'application host')}. To simulate a cluster of the full size, add --nodes ${members.length + applicationHostCount}.`,
+        ]),
   ]
 }

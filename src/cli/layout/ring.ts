@@ -47,22 +47,25 @@ export function formatRing(ring: RingResponse, showNames = false, columns = Infi
   const owning = ring.nodes.filter(({ tokens }) => tokens.length > 0)
   const widest = Math.max('Address'.length, ...owning.map((node) => visibleLength(labelFor(node))))
   const datacenters = [...new Set(owning.map(({ dc }) => dc))].sort(compareNatural)
-  const isCompact = widest + 2 + COLUMN_WIDTHS.reduce((sum, width) => sum + width, 0) > columns
+  // Unlike in nodetool, a long rack name widens its column, so that a space still follows it.
+  const rackWidth = Math.max(COLUMN_WIDTHS[0], ...owning.map(({ rack }) => visibleLength(rack) + 1))
+  const widths = [widest + 2, rackWidth, ...COLUMN_WIDTHS.slice(1)]
+  const isCompact = widths.reduce((sum, width) => sum + width, 0) > columns
   const tables = datacenters.flatMap((dc) => {
     const rows = listTokenRows(owning.filter((node) => node.dc === dc))
     if (isCompact)
       return [`Datacenter: ${dc}`, '==========', ...formatCompact(rows, labelFor, columns), '']
     const lines = rows.map(({ node, token }) =>
-      formatFixedRow(widest, [labelFor(node), ...formatNodeCells(node), token]),
+      formatFixedRow(widths, [labelFor(node), ...formatNodeCells(node), token]),
     )
     // The range of the first token begins at the last one, so nodetool prints that token above the
     // others.
     const last =
-      rows.length > 1 ? formatFixedRow(widest, ['', '', '', '', '', '', rows.at(-1)?.token]) : ''
+      rows.length > 1 ? formatFixedRow(widths, ['', '', '', '', '', '', rows.at(-1)?.token]) : ''
     return [
       `Datacenter: ${dc}`,
       '==========',
-      formatFixedRow(widest, ['Address', ...COLUMN_HEADINGS]),
+      formatFixedRow(widths, ['Address', ...COLUMN_HEADINGS]),
       last,
       ...lines,
       '',
@@ -106,10 +109,8 @@ function formatNodeCells(node: RingNode): string[] {
   return [rack, node.unknown ? '?' : STATUS[liveness], STATES[state], formatLoad(load), share]
 }
 
-function formatFixedRow(widest: number, texts: readonly (string | undefined)[]): string {
-  const [first = '', ...rest] = texts
-  const columns = COLUMN_WIDTHS.map((width, i) => padToWidth(rest[i] ?? '', width))
-  return `${padToWidth(first, widest)}  ${columns.join('')}`
+function formatFixedRow(widths: readonly number[], texts: readonly (string | undefined)[]): string {
+  return widths.map((width, i) => padToWidth(texts[i] ?? '', width)).join('')
 }
 
 /** `Cluster demo: 80 tokens of 5 nodes, epoch 7; effective ownership in ks: SimpleStrategy {2}` */

@@ -25,9 +25,11 @@ export interface SurveyedMember {
 }
 
 export interface ClusterSurvey {
-  /** The running members, by name. */
+  /** The running members, by name. The only application host among them can be the asked agent. */
   readonly members: readonly SurveyedMember[]
   readonly downCount: number
+  /** The running application hosts that `members` leaves out. */
+  readonly applicationHostCount: number
   /** The gossip settings in force on most agents: the profile, and the values that differ from it. */
   readonly settings: { readonly profile: Profile } & MemberSettings['changed']
   /** The members that have other settings, or whose settings are unknown. */
@@ -46,7 +48,10 @@ export async function surveyCluster(
   const overrides = Object.fromEntries(
     stored.flatMap(({ name, value }) => (isDetectorSetting(name) ? [[name, value]] : [])),
   )
-  const live = members.filter(isLiveMember).sort((a, b) => compareNatural(a.name, b.name))
+  const running = members.filter(isLiveMember)
+  const live = running
+    .filter(({ self, applicationHost }) => self || !applicationHost)
+    .sort((a, b) => compareNatural(a.name, b.name))
   const known = live.flatMap(({ hostId, self, facts }) => {
     const entry = facts.find(({ key }) => key === SETTINGS_METADATA_KEY)
     const own = entry && parseSettings(entry.text ?? '')
@@ -67,7 +72,9 @@ export async function surveyCluster(
       isSelf: self,
       roundTrip: rtt,
     })),
-    downCount: members.filter(({ liveness, gone }) => liveness === 'down' && gone === null).length,
+    downCount: members.filter((it) => it.liveness === 'down' && !it.gone && !it.applicationHost)
+      .length,
+    applicationHostCount: running.length - live.length,
     settings: usual[0]?.settings ?? { profile: 'lan', ...overrides },
     differing: live.flatMap(({ name, hostId }) => (alike.has(hostId) ? [] : name)),
     isTunable: features !== null,

@@ -142,12 +142,13 @@ function defineInfoCommands(program: Command, context: CommandContext): void {
       (await loadQueries()).printInfo(options, context),
     )
   defineQueryCommand(program, 'gossipinfo', 'show the gossip state of every node')
+    .argument('[node]', 'only this node: a name, host ID or address')
     .addHelpText(
       'after',
-      "\nExamples:\n  murmur gossipinfo\n  murmur gossipinfo --json | jq '.members[].facts'\n",
+      "\nExamples:\n  murmur gossipinfo\n  murmur gossipinfo n3\n  murmur gossipinfo --json | jq '.members[].facts'\n",
     )
-    .action(async (options: QueryOptions) =>
-      (await loadQueries()).printGossipInfo(options, context),
+    .action(async (node: string | undefined, options: QueryOptions) =>
+      (await loadQueries()).printGossipInfo(node, options, context),
     )
   defineQueryCommand(program, 'failuredetector', 'show the suspicion level (phi) of each member')
     .option('-w, --watch', 'update the table continuously, until Ctrl-C')

@@ -6,7 +6,10 @@ import { formatRing } from '../../../src/cli/layout/ring.ts'
 import type { RingResponse } from '../../../src/client/response-schemas.ts'
 import { buildProgram } from '../../../src/cli/program.ts'
 import { importRingJson } from '../../../src/features/planner/cli/agent-formats.ts'
-import { createFailurePlan } from '../../../src/features/planner/cli/plan-failures.ts'
+import {
+  createFailurePlan,
+  type FailurePlan,
+} from '../../../src/features/planner/cli/plan-failures.ts'
 import { createPlanInput } from '../../../src/features/planner/cli/plan-input.ts'
 import { FakeContext, nodeStatus } from '../../cli/fake-context.ts'
 import { parseCassandraText } from '../../../src/features/planner/cli/cassandra-formats.ts'
@@ -189,6 +192,30 @@ test('a node that a table shows as down counts as failed', async () => {
     })),
   })
   expect(await planFailures('Down  Normal', '2')).toMatchObject({ stopped: stopsQuorum })
+})
+
+test('the loss of named nodes or of a rack stops what their being down would', async () => {
+  const plan = (states: string, ...args: string[]) =>
+    runPlan(formatRingTable(states), ['failures', '--replication', '2', ...args])
+  const { stopped, failures } = (await plan('Down  Normal')) as FailurePlan
+  expect(await plan('Up  Normal', '--node', '10.0.0.3')).toMatchObject({
+    down: [],
+    lost: ['10.0.0.3'],
+    stopped,
+    failures,
+  })
+  await expect(plan('Up  Normal', '--node', 'r1')).rejects.toMatchObject({ exitCode: 2 })
+
+  const nodes = ['eu/r1', 'eu/r1', 'eu/r2', 'us/r1'].map((location, i) => {
+    const [dc, rack] = location.split('/')
+    return { name: `n${i}`, dc, rack, tokens: 4 }
+  })
+  const topology = { strategy: 'NetworkTopologyStrategy', replication: { eu: 2, us: 1 }, nodes }
+  const loseRack = (rack: string) => runPlan(JSON.stringify(topology), ['failures', '--rack', rack])
+  expect(await loseRack('eu/r1')).toMatchObject({ lost: ['n0', 'n1'] })
+  expect(await loseRack('r2')).toMatchObject({ lost: ['n2'] })
+  for (const rack of ['r1', 'r3'])
+    await expect(loseRack(rack)).rejects.toMatchObject({ exitCode: 2 })
 })
 
 test.each([

@@ -183,6 +183,7 @@ test('any names give a valid scenario, and --nodes keeps the proportions', () =>
   const survey = {
     members,
     downCount: 0,
+    applicationHostCount: 0,
     settings: { profile: 'lan' },
     differing: [],
     isTunable: true,

@@ -20,6 +20,7 @@ import {
 import { compareNatural } from '../../../base/natural-order.ts'
 import { unknownMethodError, type Service } from '../../../base/rpc.ts'
 import type { LatencyResponse } from '../../../client/row-schemas.ts'
+import { hasReported } from '../../../reports/findings-metadata.ts'
 import { callPeer, surveyAgents } from './agent-survey.ts'
 
 export const LATENCY_SERVICE = 'latency'
@@ -65,7 +66,9 @@ export async function serveLatency(
   const survey = await surveyAgents(record, sources.view(), async (agent) => {
     const { self, address, name, hostId } = agent
     const summary = self ? sources.throughput.summarize() : await callPeer(sources, address, call)
-    return { name, hostId, ...summary, failures: Object.fromEntries(summary.failures) }
+    const failures = Object.fromEntries(summary.failures)
+    const isStalled = hasReported(agent, 'node.stalled')
+    return { name, hostId, ...summary, failures, ...(isStalled && { stalled: true as const }) }
   })
   if (survey instanceof HttpResponse) return survey
   const nodes = survey.results.sort((a, b) => compareNatural(a.name, b.name))

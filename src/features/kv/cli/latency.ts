@@ -3,6 +3,7 @@ import { escapeDeep } from '../../../base/escape-text.ts'
 import { callAgentWithBody, RESPONSE_TIMEOUT_MS } from '../../../cli/client/api.ts'
 import { resolveTargetUrl } from '../../../cli/client/target.ts'
 import type { CommandContext } from '../../../cli/command-context.ts'
+import { formatNameList } from '../../../cli/layout/names.ts'
 import { formatTable } from '../../../cli/layout/table.ts'
 import { formatMillis } from '../../../cli/layout/time.ts'
 import { printResult } from '../../../cli/queries/print-response.ts'
@@ -32,11 +33,18 @@ function formatLatency({ seconds, nodes, missing }: LatencyResponse): string[] {
       .map(([code, count]) => `${count} ${code}`)
       .join(', ') || '0',
   ])
+  const stalled = nodes.filter((node) => node.stalled).map(({ name }) => name)
   const percentiles = ['50%', '95%', '99%']
   const titles = ['Node', 'Reads', ...percentiles, 'Writes', ...percentiles, 'Failed rows']
   return [
     `Requests that each node coordinated in the last ${seconds / 60} minutes:`,
     ...formatTable([titles, ...rows]),
+    ...(stalled.length === 0
+      ? []
+      : [
+          `Stalled: ${formatNameList(stalled)}. A request that arrives during a pause is timed only from its end,`,
+          'so clients wait longer than shown there, and the other nodes may be waiting for it.',
+        ]),
     ...formatMissingAgents(missing),
   ]
 }

@@ -8,7 +8,7 @@ import { DEFAULT_RACK } from '../../../ring/member.ts'
 import { DEFAULT_TOKENS } from '../../../ring/weight.ts'
 import type { WhatIf } from '../../../ring/what-if.ts'
 import { parseFactor } from '../../../ring/replication.ts'
-import type { PlanChangeOptions, PlanOptions } from './plan-options.ts'
+import type { PlanChangeOptions, PlanFailureOptions, PlanOptions } from './plan-options.ts'
 import { replicationOption } from '../../../cli/queries/ring-commands.ts'
 import { apiOption, jsonOption } from '../../../cli/query-options.ts'
 import type { CommandContext } from '../../../cli/command-context.ts'
@@ -24,6 +24,7 @@ topology file like this. "tokens" may be a count. For SimpleStrategy, write "rep
 Examples:
   murmur plan ownership --topology ring.json
   murmur plan replicas --keyspace orders --json
+  murmur plan failures --rack dc1/r2 --node n7
   murmur plan ownership --topology nodetool-ring.txt --replication dc1=3
   murmur plan change --topology ring.json --add n7:dc1:r2 --html out.html
   murmur plan change --topology ring.json --remove n3 --rebalance --data 2TiB --rate 50MiB/s
@@ -44,14 +45,25 @@ function addPlanCommands(program: Command, context: CommandContext): void {
   const reports = [
     ['replicas', 'list the replicas of every range', 'planReplicas'],
     ['ownership', 'show how much of the ring each node owns', 'planOwnership'],
-    ['failures', 'show what the loss of one node, rack or datacenter stops', 'planFailures'],
   ] as const
   for (const [name, description, run] of reports)
     addPlanSubcommand(plan, name, description).action(async (options: PlanOptions) => {
       const actions = await import('./plan-actions.ts')
       await actions[run](options, context)
     })
+  defineFailuresCommand(plan, context)
   defineChangeCommand(plan, context)
+}
+
+function defineFailuresCommand(plan: Command, context: CommandContext): void {
+  const collect = (text: string, before: readonly string[] = []) => [...before, text]
+  addPlanSubcommand(plan, 'failures', 'show what the loss of one node, rack or datacenter stops')
+    .option('--node <NAME>', 'assume that this node is lost (repeatable)', collect)
+    .option('--rack <[DC/]RACK>', 'assume that this rack is lost (repeatable)', collect)
+    .action(async (options: PlanFailureOptions) => {
+      const actions = await import('./plan-actions.ts')
+      await actions.planFailures(options, context)
+    })
 }
 
 function addPlanSubcommand(plan: Command, name: string, description: string): Command {

@@ -36,7 +36,7 @@ import {
   formatRangeReplicas,
   formatWarnings,
 } from './plan-layout.ts'
-import type { PlanChangeOptions, PlanOptions } from './plan-options.ts'
+import type { PlanChangeOptions, PlanFailureOptions, PlanOptions } from './plan-options.ts'
 import { loadTopology, type TopologySource } from './topology-source.ts'
 
 /** The agents' default limit for streaming, in bytes per second. */
@@ -58,9 +58,12 @@ export async function planOwnership(options: PlanOptions, context: CommandContex
   print(text, context)
 }
 
-export async function planFailures(options: PlanOptions, context: CommandContext): Promise<void> {
+export async function planFailures(
+  options: PlanFailureOptions,
+  context: CommandContext,
+): Promise<void> {
   const { input, present } = await loadRing(options, context)
-  const plan = createFailurePlan(input)
+  const plan = createFailurePlan(input, escapeForOutput(options, options))
   const text = `${formatFailurePlan(plan).join('\n')}\n`
   printView(plan, text, plan.assumptions, present, options, context)
 }

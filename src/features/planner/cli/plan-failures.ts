@@ -1,4 +1,7 @@
 /** The result of `murmur plan failures`: the doctor's analysis of single failures, for any source. */
+import { formatList } from '../../../base/format-list.ts'
+import { compareNatural } from '../../../base/natural-order.ts'
+import { usageError } from '../../../cli/failure.ts'
 import { withVerb } from '../../../reports/findings/definition.ts'
 import { getPlacement } from '../../../ring/placement.ts'
 import { Ring } from '../../../ring/ring.ts'
@@ -12,15 +15,18 @@ import {
 import { assumeOfNodes, type Assumption } from '../core/assumptions.ts'
 import { predictVoters } from '../core/predicted-voters.ts'
 import type { PlanInput } from './plan-input.ts'
+import type { PlanFailureOptions } from './plan-options.ts'
 
 export interface FailurePlan extends FailureAnalysis {
   readonly down: readonly string[]
   /** The running members that do not count as voters or replicas. */
   readonly impaired: readonly string[]
+  /** The nodes that are assumed to be lost. Absent if there are none. */
+  readonly lost?: readonly string[]
   readonly assumptions: readonly Assumption[]
 }
 
-export function createFailurePlan(input: PlanInput): FailurePlan {
+export function createFailurePlan(input: PlanInput, losses: Losses = {}): FailurePlan {
   const { topology, members } = input
   const ring = Ring.of(topology.nodes)
   const down = members.filter(({ liveness }) => liveness === 'down').map(({ name }) => name)
@@ -37,8 +43,11 @@ export function createFailurePlan(input: PlanInput): FailurePlan {
   const keyspaces = knowsKeyspaces
     ? input.keyspaces
     : [{ name: 'the keyspace', replication: topology.replication }]
+  const lost = listLostNodes(members, losses)
   const analysis = analyzeFailures({
     ...quorums,
+    absentVoters: [...quorums.absentVoters, ...lost],
+    absentReplicas: [...quorums.absentReplicas, ...lost],
     members: members.map(({ name, dc, rack }) => ({ id: name, name, dc, rack })),
     keyspaces: keyspaces.map(({ name, replication }) => ({
       name,
@@ -57,16 +66,41 @@ export function createFailurePlan(input: PlanInput): FailurePlan {
       : assumeOfNodes('nodes.suspected', suspected)),
   ]
   const impaired = quorums.absentReplicas.filter((name) => !down.includes(name))
-  return { ...analysis, down, impaired, assumptions }
+  return { ...analysis, down, impaired, ...(lost.length > 0 && { lost }), assumptions }
 }
 
-export function formatFailurePlan({ down, impaired, stopped, failures }: FailurePlan): string[] {
+type Losses = Pick<PlanFailureOptions, 'node' | 'rack'>
+
+/** @throws {CommandFailure} if a node or a rack is unknown, or several datacenters have the rack */
+function listLostNodes(members: PlanInput['members'], { node = [], rack = [] }: Losses): string[] {
+  const unknown = node.find((given) => !members.some(({ name }) => name === given))
+  if (unknown !== undefined) throw usageError(`--node ${unknown}: the ring has no such node.`)
+  const inRacks = rack.flatMap((given) => {
+    const found = members.filter((it) => given === it.rack || given === `${it.dc}/${it.rack}`)
+    const racks = [...new Set(found.map((it) => `${it.dc}/${it.rack}`))]
+    if (racks.length === 0) throw usageError(`--rack ${given}: the ring has no such rack.`)
+    if (racks.length > 1)
+      throw usageError(`--rack ${given} is ambiguous. Write ${formatList(racks, 'or')}.`)
+    return found.map(({ name }) => name)
+  })
+  return [...new Set([...node, ...inRacks])].sort(compareNatural)
+}
+
+export function formatFailurePlan(plan: FailurePlan): string[] {
+  const { down, impaired, lost = [], stopped, failures } = plan
   const absences = [
     ...(down.length === 0 ? [] : [`${withVerb(down)} down.`]),
     ...(impaired.length === 0 ? [] : [`${withVerb(impaired, 'counts', 'count')} in no quorum.`]),
   ]
-  if (stopsAnything(stopped)) absences.push(`That has already stopped ${describeEffect(stopped)}.`)
-  const remaining = failures.filter(({ kind, name }) => kind !== 'node' || !down.includes(name))
+  if (lost.length > 0) {
+    const without = `${absences.length === 0 ? 'Without' : 'If the cluster also loses'} ${formatList(lost)}`
+    if (stopsAnything(stopped))
+      return [...absences, `${without}, ${describeEffect(stopped)} would stop.`]
+    absences.push(`${without}, ring changes, locks and QUORUM requests would still work.`)
+  } else if (stopsAnything(stopped))
+    absences.push(`That has already stopped ${describeEffect(stopped)}.`)
+  const absent = [...down, ...lost]
+  const remaining = failures.filter(({ kind, name }) => kind !== 'node' || !absent.includes(name))
   if (remaining.length > 0 || stopsAnything(stopped))
     return [...absences, ...describeFailures(remaining)]
   const further = absences.length === 0 ? '' : 'further '

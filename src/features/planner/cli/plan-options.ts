@@ -22,3 +22,9 @@ export interface PlanChangeOptions extends PlanOptions {
   readonly rate?: number
   readonly write?: string
 }
+
+/** The nodes and racks that are assumed to be lost together. */
+export interface PlanFailureOptions extends PlanOptions {
+  readonly node?: readonly string[]
+  readonly rack?: readonly string[]
+}
