@@ -63,7 +63,7 @@ function parseTimeOfDay(text: string, now: number, notBefore: number): number | 
 
 /** @returns NaN if the text is invalid. `Date` would read February 30 as a day in March */
 function parseIsoTime(text: string): number {
-  const [, day, time = '00:00', zone = ''] = ISO_TIME.exec(text) ?? []
-  const isRealDay = new Date(day ?? NaN).toJSON()?.startsWith(day ?? '')
+  const [, day = '', time = '00:00', zone = ''] = ISO_TIME.exec(text) ?? []
+  const isRealDay = new Date(day).getUTCDate() === Number(day.slice(-2))
   return isRealDay ? Date.parse(`${day}T${time}${zone.toUpperCase()}`) : NaN
 }

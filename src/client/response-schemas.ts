@@ -389,7 +389,7 @@ const explanation = v.looseObject({
     v.optional(
       v.array(
         v.looseObject({
-          from: described(time, 'When it began.'),
+          from: v.pipe(described(timestamp, 'When it began.'), v.transform(Date.parse)),
           to: described(v.nullable(time), 'When it ended. Null if this agent stopped before that.'),
           cause: described(
             v.string(),

@@ -1,8 +1,9 @@
 /** Tests `murmur history` and `murmur convergence` with real agents. */
-import { expect, test } from '@jest/globals'
+import { afterEach, expect, test } from '@jest/globals'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
+import type { AgentCore } from '../../../src/agent/agent-interface.ts'
 import { configurationOf } from '../../../src/agent/configuration/configuration.ts'
 import type { Feature, Host } from '../../../src/agent/feature.ts'
 import { startAgent } from '../../../src/agent/start.ts'
@@ -22,6 +23,8 @@ import { until } from '../../harness/until.ts'
 
 /** No pause of the machine that runs the test makes a down. */
 const SETTINGS = { api: '127.0.0.1:0', encryption: 'off', phiAcceptablePause: 60_000 }
+const variants: AgentCore[] = []
+afterEach(() => Promise.all(variants.splice(0).map((agent) => agent.stop('now'))))
 const { base, start } = setUpAgentFixture({ ...SETTINGS, minFreeDisk: 0, proposerDelay: 100 })
 const Probes = v.object({ probes: v.array(historySchemas.convergence) })
 
@@ -64,8 +67,8 @@ async function startVariant(seed: Agent, variant: Feature | undefined) {
   const own = { name: 'odd', bind: '127.0.0.1:0', dataDir: join(base, 'odd'), api: 'off' }
   const configuration = configurationOf({ ...SETTINGS, ...own, seeds: [seed.address] })
   const agent = await startAgent(entries, configuration, {})
+  variants.push(agent)
   await until(() => seed.members().some(({ hostId }) => hostId === agent.hostId))
-  return { [Symbol.asyncDispose]: () => agent.stop('now') }
 }
 
 test('an outage and its cause outlast a restart of all agents', async () => {
@@ -173,7 +176,7 @@ test('down and older members are unmeasured, and fail nothing', async () => {
   await until(() => countUp(n1) === 2 && countUp(n2) === 2)
   await n2.stop('drain')
   await until(() => countUp(n1) === 1)
-  await using _older = await startVariant(n1, undefined)
+  await startVariant(n1, undefined)
   const unmeasured = [
     { name: 'n2', code: 'down' },
     { name: 'odd', code: 'older' },
@@ -190,7 +193,7 @@ test.each<{ change: Partial<ProbeReport>; code: number; expected: object }>([
 ])('a member that reports $change gives the status $code', async ({ change, code, expected }) => {
   const n1 = await start('n1', { expect: 1 })
   await untilRing(n1)
-  await using _odd = await startVariant(n1, {
+  await startVariant(n1, {
     async open(host) {
       const state = assertDefined(await history.open?.(host), 'a state')
       const answer = () => {
@@ -208,7 +211,7 @@ test('a second probe and a fifth survey are refused only while the others run', 
   const n1 = await start('n1')
   const release = Promise.withResolvers<undefined>()
   const answer = () => release.promise.then(() => new Uint8Array())
-  await using _slow = await startVariant(n1, {
+  await startVariant(n1, {
     open: (host) => ({
       start: () => at(host.features.states, 0).peerRpc?.serve('history', { answer }),
     }),

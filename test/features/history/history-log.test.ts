@@ -154,9 +154,9 @@ test.each([
   expect(await read()).toMatchObject({ clockSetAt })
 })
 
-test('an excerpt fits its budget, spares the small topics, and has all that follows its cut', () => {
+test('an excerpt fits its budget, spares the small topics, and has all that follows its cut', async () => {
   const counts = fc.array(fc.nat(60), { maxLength: TOPICS.length })
-  fc.assert(
+  await fc.assert(
     fc.property(counts, fc.nat(8000), (sizes, budget) => {
       const topics = sizes.map((length, topic) =>
         Array.from({ length }, (_, i) => formatEntry(createEntry(i + 1, `${topic}`, 'né')).trim()),

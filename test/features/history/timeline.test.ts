@@ -63,9 +63,9 @@ test('each of several quick restarts stands beside its own verdict', () => {
   )
 })
 
-test('each outage of a flapping node is one line, whichever agents have missed it', () => {
+test('each outage of a flapping node is one line, whichever agents have missed it', async () => {
   const witnesses = fc.uniqueArray(fc.integer({ min: 2, max: 9 }))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(witnesses, { minLength: 1, maxLength: 8 }), (outages) => {
       // One agent has seen them all, after the others.
       const observations = outages.flatMap((agents, i) =>

@@ -7,6 +7,7 @@ import type { SimulationPlan } from '../../../simulations/command/plan.ts'
 import type { Sweep } from '../../../simulations/command/sweep/plan.ts'
 import { parseSeeds } from '../../../simulations/command/sweep/seeds.ts'
 import { DEFAULT_VARIANT } from '../../../simulations/protocols/configurations.ts'
+import { assertDefined } from '../../../src/base/assert.ts'
 import type { HistoryResponse } from '../../../src/client/history-schemas.ts'
 import { FakeContext } from '../../cli/fake-context.ts'
 
@@ -74,7 +75,7 @@ async function replay(pauses: readonly RealPause[]) {
       varied: { phiAcceptablePause },
     })),
     variants: [DEFAULT_VARIANT],
-    seeds: parseSeeds('1-2'),
+    seeds: assertDefined(parseSeeds('1-2'), 'seeds'),
     buildPlan: ({ varied }, seed) =>
       ({ scenario: resolveScenario({ scenario }, varied, seed) }) as SimulationPlan,
   }

@@ -8,6 +8,7 @@ import type { HttpResponse } from '../../../agent/api/http-response.ts'
 import type { Host } from '../../../agent/feature.ts'
 import { encodeToBytes, SHARED_WRITER_BYTES } from '../../../base/codec.ts'
 import type { Millis } from '../../../base/machine.ts'
+import { ln } from '../../../base/math.ts'
 import { PROBE_METADATA_KEY } from '../../../base/metadata-keys.ts'
 import { compareNatural } from '../../../base/natural-order.ts'
 import type { ConvergenceResponse } from '../../../client/history-schemas.ts'
@@ -15,7 +16,7 @@ import { findRingMember } from '../../../cluster/record/record.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import type { MemberView } from '../../../gossip/view.ts'
 import { describeAbsence, listPeers, surveyMembers } from './member-survey.ts'
-import type { AbsentMember, PeerCall } from './member-survey.ts'
+import type { AbsentMember, MemberCall } from './member-survey.ts'
 import { PROBE_METHOD, probeRequest, probeResponse, type ProbeReport } from './messages.ts'
 import type { ProbeReceiver } from './probe-receiver.ts'
 
@@ -53,7 +54,7 @@ export class ConvergenceProbe {
     const deadline = this.publishedAt + timeoutMs
     const isOver = (): boolean => isCancelled() || clock.now() > deadline + SURVEY_GRACE_MS
     // Asking during the spread would load the agents that are being timed.
-    const spreadMs = configuration.gossip.gossipPeriod * Math.log2(peers.length + 1)
+    const spreadMs = configuration.gossip.gossipPeriod * (ln(peers.length + 1) / ln(2))
     let waitMs = Math.min(spreadMs, timeoutMs)
     let pending = peers
     while (await scope.sleep(Math.max(waitMs, MIN_INTERVAL_MS))) {
@@ -69,7 +70,7 @@ export class ConvergenceProbe {
   }
 
   /** The first call opens the connection, so that the second one takes a single round trip. */
-  private async measure(member: MemberView, call: PeerCall): Promise<void> {
+  private async measure(member: MemberView, call: MemberCall): Promise<void> {
     const { clock, node } = this.host
     const { name, hostId, dc } = member
     const body = encodeToBytes(

@@ -9,7 +9,7 @@ import type { Millis } from '../../../base/machine.ts'
 import { withTimeout, type ScheduleTimer } from '../../../base/timers.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import { formatEntry, matchesFilter, parseEntry, readTime, splitLines } from '../core/entry.ts'
-import type { HistoryEntry, HistoryFilter, Topic } from '../core/entry.ts'
+import type { RecordedEntry, HistoryFilter, Topic } from '../core/entry.ts'
 import { fitToBudget, type HistoryExcerpt } from '../core/excerpt.ts'
 import type { HistoryFiles } from './history-files.ts'
 import { SerialQueue } from './serial-queue.ts'
@@ -37,7 +37,7 @@ interface HistoryLogDeps {
   readonly files: Pick<HistoryFiles, 'append' | 'read'> | undefined
   readonly startedAt: number
   /** Returns the entry which says that entries up to a time were dropped before they were written. */
-  readonly describeGap: (until: number) => HistoryEntry
+  readonly describeGap: (until: number) => RecordedEntry
 }
 
 interface Unwritten {
@@ -69,7 +69,7 @@ export class HistoryLog {
     })
   }
 
-  add(given: Topic, entry: HistoryEntry): void {
+  add(given: Topic, entry: RecordedEntry): void {
     const topic = given === 'members' ? this.chooseMemberTopic(entry.hostId) : given
     const queue = getOrCompute(this.unwritten, topic, createUnwritten)
     const line = formatEntry(entry)

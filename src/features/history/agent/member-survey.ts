@@ -53,7 +53,7 @@ export function listPeers({ node }: Pick<Host, 'node'>, view: GossipView) {
 }
 
 /** Sends a request over the connection to one member. */
-export type PeerCall = <T>(method: string, body: Uint8Array, response: Codec<T>) => Promise<T>
+export type MemberCall = <T>(method: string, body: Uint8Array, response: Codec<T>) => Promise<T>
 
 /**
  * @param isOver once it holds, the remaining members are not asked
@@ -63,7 +63,7 @@ export async function surveyMembers(
   host: SurveyHost,
   members: readonly MemberView[],
   isOver: () => boolean,
-  ask: (member: MemberView, call: PeerCall) => Promise<void>,
+  ask: (member: MemberView, call: MemberCall) => Promise<void>,
 ): Promise<AbsentMember[]> {
   const absent: AbsentMember[] = []
   const askOne = async (member: MemberView): Promise<void> => {

@@ -16,7 +16,7 @@ import type { Evidence } from '../../../gossip/view.ts'
 import type { NodeEvent } from '../../../node/node.ts'
 import { decodeFindings } from '../../../reports/findings-metadata.ts'
 import { wasStopPlanned } from '../../../reports/stability.ts'
-import type { HistoryEntry, Topic } from '../core/entry.ts'
+import type { RecordedEntry, Topic } from '../core/entry.ts'
 
 /** A smaller change of the wall clock hardly disorders a timeline. */
 const MIN_CLOCK_STEP_MS: Millis = 1000
@@ -25,11 +25,11 @@ const MAX_MENTIONS = 100
 /** More than a member table holds. Some members are forgotten without an event. */
 const MAX_MET_MEMBERS = 16_384
 
-type EntryFields = Partial<Omit<HistoryEntry, 'time' | 'event'>>
+type EntryFields = Partial<Omit<RecordedEntry, 'time' | 'event'>>
 
 export class HistoryRecorder {
   private readonly host: Pick<Host, 'node' | 'clock'>
-  private readonly add: (topic: Topic, entry: HistoryEntry) => void
+  private readonly add: (topic: Topic, entry: RecordedEntry) => void
   /** The members that this run has seen up or down. */
   private readonly met = new BoundedMap<HostId, true>(MAX_MET_MEMBERS)
   private findingCodes: ReadonlySet<string> = new Set()
@@ -111,7 +111,7 @@ export class HistoryRecorder {
   }
 
   /** By default, an entry is about this node. */
-  createEntry(time: number, event: string, fields: EntryFields = {}): HistoryEntry {
+  createEntry(time: number, event: string, fields: EntryFields = {}): RecordedEntry {
     const { node } = this.host
     const name = node.identityOf(node.self)?.name ?? ''
     return { time, event, hostId: node.self, name, detail: '', millis: 0, mentions: [], ...fields }

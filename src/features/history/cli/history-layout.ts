@@ -43,8 +43,8 @@ const PHRASES = new Map<string, (detail: string, millis: number) => string>([
 
 export function formatHistory(history: HistoryResponse, colours: Colours): string[] {
   const { since, until, agents, items } = history
-  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone
-  const range = `${formatToSecond(since)} to ${formatToSecond(until)} (${zone})`
+  const zone = /[+-]\d{4}/.exec(new Date(until).toTimeString())?.[0] ?? ''
+  const range = `${formatToSecond(since)} to ${formatToSecond(until)} (UTC${zone})`
   const [head = '', ...rows] = formatTable([
     ['Time', 'Agents', 'Last', 'Event'],
     ...items.map((item) => formatRow(item, colours)),

@@ -3,7 +3,7 @@ import { tryParseJson } from '../../../base/json.ts'
 import type { Millis } from '../../../base/machine.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 
-export interface HistoryEntry {
+export interface RecordedEntry {
   /** Epoch milliseconds, on the clock of the agent that recorded it. */
   readonly time: number
   readonly event: string
@@ -39,7 +39,7 @@ export interface HistoryFilter {
 }
 
 /** The line starts with its line break, so that one that a crash has torn does not spoil the next. */
-export function formatEntry(entry: HistoryEntry): string {
+export function formatEntry(entry: RecordedEntry): string {
   const { time, event, hostId, name, detail, millis, mentions } = entry
   return `\n${JSON.stringify([Math.round(time), event, hostId, name, detail, Math.round(millis), ...mentions])}`
 }
@@ -55,10 +55,10 @@ export function readTime(line: string): number {
 }
 
 /** @returns undefined if the line is corrupt */
-export function parseEntry(line: string): HistoryEntry | undefined {
-  const fields = tryParseJson(line)
-  if (!Array.isArray(fields)) return undefined
-  const [time, event, hostId, name, detail, millis, ...mentions]: readonly unknown[] = fields
+export function parseEntry(line: string): RecordedEntry | undefined {
+  const parsed = tryParseJson(line)
+  const fields: readonly unknown[] = Array.isArray(parsed) ? parsed : []
+  const [time, event, hostId, name, detail, millis, ...mentions] = fields
   if (!isInteger(time) || !isInteger(millis) || !mentions.every(isText)) return undefined
   if (!isText(event) || !isText(hostId) || !isText(name) || !isText(detail)) return undefined
   return { time, event, hostId, name, detail, millis, mentions }

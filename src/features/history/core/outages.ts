@@ -1,12 +1,12 @@
 /** Derives a node's past outages from one agent's history. */
 import type { PastOutage } from '../../../reports/past-outage.ts'
-import type { HistoryEntry } from './entry.ts'
+import type { RecordedEntry } from './entry.ts'
 
 /** Peers hardly notice a shorter stall. */
 const MIN_STALL_MS = 1000
 
 /** @param entries those about the node, and the agent's own starts */
-export function findPastOutages(entries: readonly HistoryEntry[]): PastOutage[] {
+export function findPastOutages(entries: readonly RecordedEntry[]): PastOutage[] {
   const outages: PastOutage[] = []
   let open: PastOutage | undefined
   const close = (to: number | null): void => {

@@ -2,17 +2,17 @@
 import { at } from '../../../base/assert.ts'
 import { getOrCompute } from '../../../base/cache.ts'
 import type { Millis } from '../../../base/machine.ts'
-import type { HistoryEntry } from './entry.ts'
+import type { RecordedEntry } from './entry.ts'
 
 /** An entry of one agent, with its time converted to the clock of the asked agent. */
-export interface Observation extends HistoryEntry {
+export interface Observation extends RecordedEntry {
   /** Identifies the agent that recorded it. */
   readonly agent: number
   readonly isTimeUncertain: boolean
 }
 
 /** One occurrence, and how many agents recorded it. */
-export interface TimelineItem extends Omit<HistoryEntry, 'time' | 'mentions'> {
+export interface TimelineItem extends Omit<RecordedEntry, 'time' | 'mentions'> {
   readonly first: number
   readonly last: number
   readonly agents: number
