@@ -6,7 +6,7 @@ import { formatNameList } from './names.ts'
 export type PlannedStreams = NonNullable<PreviewResponse['plan']>['copies']
 type Flow = PlannedStreams[number]['flows'][number]
 
-interface IncomingStream {
+export interface IncomingStream {
   readonly keyspace: string
   readonly to: string
   readonly sources: readonly string[]
@@ -46,6 +46,12 @@ export function summarizeStreams(planned: PlannedStreams): StreamSummary {
   })
   const isTotalGuessed = streams.some(({ isGuessed }) => isGuessed)
   return { streams, totalBytes: sumBytes(streams), isTotalGuessed, comparisons }
+}
+
+/** The largest first. One of unknown size may be the largest. */
+export function sortBySize(streams: readonly IncomingStream[]): IncomingStream[] {
+  const getSize = ({ bytes }: IncomingStream): number => bytes ?? Number.MAX_VALUE
+  return streams.toSorted((a, b) => getSize(b) - getSize(a) || b.share - a.share)
 }
 
 export function markGuess(size: string, isGuessed: boolean): string {

@@ -48,16 +48,24 @@ function describeOtherLevels({ datacenters, unavailable }: KeyspaceAvailability)
   return sentences.map((sentence) => (sentence === false ? '' : ` ${sentence}`)).join('')
 }
 
-function describeQuorumMargin({ keyspace, atRisk, total }: KeyspaceAvailability): string {
+function describeQuorumMargin(evidence: KeyspaceAvailability): string {
+  const { atRisk, total } = evidence
+  const works = `Reads and writes at QUORUM still work in ${nameKeyspaces(evidence)}`
   return atRisk === 0
-    ? `Reads and writes at QUORUM still work in keyspace ${keyspace}, even if another node fails.`
-    : `Reads and writes at QUORUM still work in keyspace ${keyspace}. Another failure could stop ${atRisk} of ${total} ranges.`
+    ? `${works}, even if another node fails.`
+    : `${works}. Another failure could stop up to ${atRisk} of ${total} ranges.`
+}
+
+function nameKeyspaces({ keyspace, isSum }: KeyspaceAvailability, noun = 'keyspace'): string {
+  return `${noun}${isSum === true ? 's' : ''} ${keyspace}`
 }
 
 export interface KeyspaceAvailability extends RangeCounts {
   /** Absent unless the keyspace has replicas in several datacenters. */
   readonly datacenters?: DatacenterAvailability
   readonly keyspace: string
+  /** Set only in a summary, in which `keyspace` lists several, and the counts are their sums. */
+  readonly isSum?: true
   /** The most ranges that the failure of one more node would make unavailable. */
   readonly atRisk: number
   readonly down: readonly string[]
@@ -70,8 +78,8 @@ export const DATA_FINDINGS = {
   'ranges.degraded': defineFinding<KeyspaceAvailability>({
     summary: 'some ranges are under-replicated but still have a quorum',
     critical: false,
-    cause: ({ keyspace, underReplicated, total }) =>
-      `Keyspace ${keyspace}: ${underReplicated} of ${total} ranges are under-replicated`,
+    cause: (evidence) =>
+      `${nameKeyspaces(evidence, 'Keyspace')}: ${evidence.underReplicated} of ${evidence.total} ranges are under-replicated`,
     impact: (evidence) => describeQuorumMargin(evidence) + describeOtherLevels(evidence),
     runbook: {
       examples: [
@@ -96,17 +104,18 @@ export const DATA_FINDINGS = {
   'ranges.unavailable': defineFinding<KeyspaceAvailability>({
     summary: 'some ranges have no quorum of replicas',
     critical: true,
-    cause: ({ keyspace, unavailable, total, down, rejectingWrites, storesDown }) => {
+    cause: (evidence) => {
+      const { unavailable, total, down, rejectingWrites, storesDown } = evidence
       const reasons = [
         ...(down.length === 0 ? [] : [`${withVerb(down)} down`]),
         ...(rejectingWrites.length === 0 ? [] : [`${withVerb(rejectingWrites)} rejecting writes`]),
         ...(storesDown === undefined ? [] : [describeDownStores(storesDown)]),
       ]
-      return `Keyspace ${keyspace}: ${unavailable} of ${total} ranges have no quorum because ${reasons.join(' and ')}`
+      return `${nameKeyspaces(evidence, 'Keyspace')}: ${unavailable} of ${total} ranges have no quorum because ${reasons.join(' and ')}`
     },
     impact: (evidence) => {
-      const { keyspace, unavailable, total, rejectingWrites } = evidence
-      const ranges = `${unavailable} of ${total} ranges in keyspace ${keyspace}`
+      const { unavailable, total, rejectingWrites } = evidence
+      const ranges = `${unavailable} of ${total} ranges in ${nameKeyspaces(evidence)}`
       // A node whose disk is merely full still serves reads.
       const quorum =
         rejectingWrites.length === 0

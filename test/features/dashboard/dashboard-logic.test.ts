@@ -120,7 +120,7 @@ describe('dashboard headline', () => {
       /tolerate 2 more node failures\.$/,
     )
     expect(formatRestartSafety(doctor({ mayFail: 0, needed }), 5)).toBe(
-      'Do not stop n2 or n10: it would freeze.',
+      'Do not stop n2 or n10. For example, n10: it would freeze.',
     )
     expect(formatRestartSafety(doctor({ mayFail: 0, needed }), 2)).toMatch(/^Do not stop any node/)
     // The two sentences must not contradict each other or the advice to restart a down node.

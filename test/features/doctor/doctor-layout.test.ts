@@ -47,7 +47,7 @@ test('doctor shows causes, impact, numbered steps and the runbook link within 80
     ' - n5 is down (node.down)',
     ' - Keyspace shop: 48 of 80 ranges are under-replicated (ranges.degraded)',
     'Impact: Reads and writes at QUORUM still work in keyspace shop. Another failure',
-    '        could stop 25 of 80 ranges.',
+    '        could stop up to 25 of 80 ranges.',
     'Steps:',
     ' 1. Start n5 again with its existing data directory.',
     ' 2. If the agent is already running, do not remove the node. Run `murmur info`',

@@ -15,6 +15,7 @@ import type { DoctorResponse, MovesResponse } from '../../../client/change-schem
 import { formatNameList } from '../../../cli/layout/names.ts'
 import { withVerb } from '../../../reports/findings/definition.ts'
 import { summarizeImpact } from '../core/diagnosis/impact.ts'
+import { sumOverKeyspaces } from '../core/diagnosis/keyspace-sums.ts'
 import { getStepMessages } from '../../../client/received-advice.ts'
 
 export interface Headline {
@@ -59,7 +60,8 @@ export function createHeadline(
   const isCritical = findings.some(({ grave }) => grave)
   const shown = code === 'node.down' ? down : [first]
   const names = down.map(({ node = '' }) => node)
-  const cause = shown.length === 1 ? first.what : `${withVerb(names)} down`
+  const cause =
+    shown.length === 1 ? sumOverKeyspaces(first, findings).what : `${withVerb(names)} down`
   const headline = { impact: summarizeImpact(findings), code, isCritical, findings: shown }
 
   const replacements = names.flatMap((name) => findReplacement(name, moves) ?? [])
@@ -119,5 +121,7 @@ export function formatRestartSafety(
           needed.map(({ name }) => name),
           'or',
         )
-  return `Do not stop ${nodeList}: ${first.reasons[0]?.what ?? ''}.`
+  // The counts in a reason differ from node to node.
+  const example = needed.length > 1 ? `. For example, ${first.name}` : ''
+  return `Do not stop ${nodeList}${example}: ${first.reasons[0]?.what ?? ''}.`
 }

@@ -1,10 +1,12 @@
 /** Combines the impact of several findings. The CLI and the dashboard use it too. */
+import { formatList } from '../../../../base/format-list.ts'
+import { sumOverKeyspaces, type SummableFinding } from './keyspace-sums.ts'
 
-interface WithImpact {
-  readonly code?: string | undefined
+interface WithImpact extends SummableFinding {
+  /** The node that the finding is about. */
+  readonly node?: string | undefined
   /** Whether the finding is critical. */
   readonly grave: boolean
-  readonly impact?: string | undefined
 }
 
 /** Maximum number of findings whose impact is included in the summary. */
@@ -28,6 +30,14 @@ export function summarizeImpact(findings: readonly WithImpact[]): string {
   return ranked
     .filter(({ code }, index) => ranked.findIndex((other) => other.code === code) === index)
     .slice(0, MAX_IMPACTS)
-    .map(({ impact }) => impact)
+    .map((finding) => nameSubject(sumOverKeyspaces(finding, findings), findings))
     .join(' ')
+}
+
+/** An impact that speaks of "the node" names it if other findings are about other nodes. */
+function nameSubject({ code, node, impact = '' }: WithImpact, all: readonly WithImpact[]): string {
+  const isAmbiguous = all.some((other) => other.code !== code && (other.node ?? node) !== node)
+  if (node === undefined || !isAmbiguous) return impact
+  const nodes = all.flatMap((other) => (other.code === code ? (other.node ?? []) : []))
+  return `${formatList([...new Set(nodes)])}: ${impact}`
 }

@@ -10,6 +10,8 @@ import type { ChangeDraft } from './draft.ts'
 interface OpenDialog {
   readonly draft: ChangeDraft
   readonly target: ChangeTarget
+  /** The panel of the button that opened it. */
+  readonly panel: HTMLElement | null | undefined
 }
 
 interface ChangeContextValue {
@@ -36,19 +38,33 @@ interface ChangeProviderProps {
  */
 export function ChangeProvider({ self, roles, onSubmitted, children }: ChangeProviderProps) {
   const [opened, open] = useState<OpenDialog | undefined>(undefined)
+  const openDialog = (draft: ChangeDraft): void =>
+    open({ draft, target: self, panel: document.activeElement?.closest('section') })
   return (
-    <ChangeContext.Provider value={{ roles, open: (draft) => open({ draft, target: self }) }}>
+    <ChangeContext.Provider value={{ roles, open: openDialog }}>
       {children}
       {opened !== undefined && (
         <ChangeDialog
           draft={opened.draft}
           target={opened.target}
           onSubmitted={onSubmitted}
-          onClose={() => open(undefined)}
+          onClose={() => {
+            open(undefined)
+            restoreFocus(opened.panel)
+          }}
         />
       )}
     </ChangeContext.Provider>
   )
+}
+
+/** A closing dialog returns the focus to its button, which the change may have removed by then. */
+function restoreFocus(panel: OpenDialog['panel']): void {
+  const focused = document.activeElement
+  if (focused !== document.body && !focused?.closest('dialog')) return
+  const target = panel?.isConnected === true ? panel : document.querySelector('section')
+  target?.setAttribute('tabindex', '-1')
+  target?.focus()
 }
 
 /** Whether the user has a role. */

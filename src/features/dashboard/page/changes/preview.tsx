@@ -7,6 +7,7 @@ import { listOwnershipChanges } from '../../../../cli/layout/ownership.ts'
 import {
   explainNoStreams,
   markGuess,
+  sortBySize,
   summarizeStreams,
 } from '../../../../cli/layout/planned-streams.ts'
 import { formatWarnings } from '../../../../cli/layout/warnings.ts'
@@ -25,7 +26,7 @@ export function Preview({
   readonly preview: PreviewResponse
 }) {
   const { streams, totalBytes, isTotalGuessed, comparisons } = summarizeStreams(plan?.copies ?? [])
-  const flows = [...streams].sort((a, b) => b.share - a.share)
+  const flows = sortBySize(streams)
   const more = flows.length - MAX_FLOWS_SHOWN
   return (
     <>
@@ -62,7 +63,7 @@ export function Preview({
               .slice(0, MAX_FLOWS_SHOWN)
               .map(({ keyspace, sources, to, share, bytes, isGuessed }) => (
                 <tr key={`${keyspace} ${to}`}>
-                  <td>{keyspace}</td>
+                  <td class="name">{keyspace}</td>
                   <td>{to}</td>
                   <td>{formatNameList(sources)}</td>
                   <td class="number">{formatShare(share)}</td>

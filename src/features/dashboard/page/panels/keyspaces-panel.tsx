@@ -42,7 +42,9 @@ export function KeyspacesPanel({ view }: { readonly view: DashboardView }) {
         >
           {cluster.keyspaces.map(({ name, replication, ...size }) => (
             <tr key={name}>
-              <th scope="row">{name}</th>
+              <th scope="row" class="name">
+                {name}
+              </th>
               <td class="wraps">{toReplicationFlag(replication).replaceAll(',', ', ')}</td>
               <td class="wraps">{formatKeyspaceSize(size) ?? 'unknown'}</td>
               <td class="wraps">{formatLastRepair(repairs.get(name), time)}</td>
