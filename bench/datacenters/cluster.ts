@@ -1,6 +1,6 @@
 /**
- * Runs real agents in the lab's network, with rows and encryption. Agents a1 to a9 are in dc1, b1
- * to b9 in dc2, and c1 to c9 in dc3. Their logs and disks are in the working directory.
+ * Runs real agents in the lab's network, with rows and encryption. Agents a1 to a10 are in dc1, b1
+ * to b10 in dc2, and c1 to c10 in dc3. Their logs and disks are in the working directory.
  */
 import { execFile } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'

@@ -6,7 +6,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 
 const ROUND_TRIP_MS = 100
-const MAX_HOSTS_PER_DATACENTER = 9
+const MAX_HOSTS_PER_DATACENTER = 10
 const DELAY_LINK_SCRIPT = join(import.meta.dirname, 'delay-link.sh')
 
 /** Exits with code 2 and an explanation if root or a package is missing. */

@@ -168,6 +168,8 @@ export const largeRing: Suite<Limit> = {
     command('describering shop', ...RANGES),
     command('endpoints shop a'),
     command('explain n1'),
+    command('history n1 --since 30d', ...NODES),
+    command('convergence', ...NODES),
     command('doctor', ...INSTANCES, 'tokens'),
     command('services web', ...NODES),
     command('keyspace list', 'keyspaces'),

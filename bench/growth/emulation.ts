@@ -8,6 +8,7 @@ import { encodeRequestRate } from '../../src/reports/request-rate.ts'
 import { encodeServices } from '../../src/reports/service-metadata.ts'
 import { networkTopologyStrategy } from '../../src/ring/replication.ts'
 import { EmulatedCluster } from '../size/emulated-cluster.ts'
+import { serveEmulatedHistory } from '../size/emulated-history.ts'
 import { listKeyspaces, listServices, listTags } from './contents.ts'
 
 const KEYSPACE_BYTES = 1_000_000
@@ -43,5 +44,7 @@ function listMetadata(isInRing: boolean): { key: string; value: Uint8Array | nul
 }
 
 const options = { seed, tokens, racks, applicationHosts: hosts, keyspaces, listMetadata }
-await new EmulatedCluster(members - 1 + hosts, true, options).listen()
+const cluster = new EmulatedCluster(members - 1 + hosts, true, options)
+serveEmulatedHistory(cluster)
+await cluster.listen()
 process.send?.({})

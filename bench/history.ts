@@ -1,0 +1,29 @@
+/**
+ * Measures `murmur history`, `murmur convergence` and the replay of real pauses. bench/README.md
+ * describes the method.
+ *
+ *   node bench/history.ts pauses [THRESHOLD]      by default 8
+ *   node bench/history.ts convergence [AGENTS]    by default 20
+ *   node bench/history.ts large [MEMBERS]         by default 1000
+ */
+import { join } from 'node:path'
+import { checkPrerequisites } from './datacenters/network.ts'
+import { runIsolated } from './isolation.ts'
+
+const DEFAULTS = new Map([
+  ['pauses', '8'],
+  ['convergence', '20'],
+  ['large', '1000'],
+])
+
+const [name = '', value = DEFAULTS.get(name) ?? ''] = process.argv.slice(2)
+if (DEFAULTS.has(name) && Number(value) > 1) {
+  if (name !== 'large') checkPrerequisites()
+  const cli = join(import.meta.dirname, '../dist/murmur.js')
+  const output = await runIsolated(join(import.meta.dirname, `history/${name}.ts`), [cli, value])
+  if (output === undefined) process.exitCode = 1
+  else process.stdout.write(output)
+} else {
+  console.error(`bench/history.ts ${[...DEFAULTS.keys()].join('|')} [NUMBER]`)
+  process.exitCode = 2
+}
