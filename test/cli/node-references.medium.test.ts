@@ -53,6 +53,7 @@ const ROLES = {
 /** For each parameter that takes a node: a command line, and the kind of node that it applies to. */
 const USES: Readonly<Record<string, readonly [string, keyof typeof ROLES]>> = {
   'explain node': ['explain NODE', 'live member'],
+  'gossipinfo node': ['gossipinfo NODE', 'live member'],
   'leave node': ['leave NODE', 'live member'],
   'drain node': ['drain NODE', 'live member'],
   'decommission nodes': ['decommission NODE', 'live member'],
@@ -148,8 +149,9 @@ test('the table has every parameter that names a node to an agent', () => {
       ...command.options.filter(({ flags }) => /<NODES?>/.test(flags)).map(({ long }) => long),
     ].map((parameter) => `${getCommandPath(command)} ${parameter ?? ''}`),
   )
-  // The planner changes a hypothetical ring, in which nodes have only names.
-  const live = parameters.filter((each) => !each.startsWith('plan '))
+  // The planner changes a hypothetical ring, in which nodes have only names. A history also has
+  // the nodes that had a name before.
+  const live = parameters.filter((each) => !/^(plan|history) /.test(each))
   expect(live.sort()).toEqual(Object.keys(USES).sort())
 })
 

@@ -19,7 +19,7 @@ async function murmur(agent: Agent, ...args: string[]) {
 
 test('gossipinfo takes a node, and the survey for a simulation leaves out application hosts', async () => {
   const n1 = await start('n1')
-  await start('web', { applicationHost: true, dataDir: undefined, seeds: [n1.address] })
+  await start('web', { standby: true, ephemeral: true, dataDir: undefined, seeds: [n1.address] })
   await until(() => n1.node.view(n1.now()).members.length === 2)
   const { json: all = {} } = await murmur(n1, 'gossipinfo')
   const { json: one = {} } = await murmur(n1, 'gossipinfo', 'web')

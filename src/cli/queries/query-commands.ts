@@ -148,7 +148,7 @@ function defineInfoCommands(program: Command, context: CommandContext): void {
       "\nExamples:\n  murmur gossipinfo\n  murmur gossipinfo n3\n  murmur gossipinfo --json | jq '.members[].facts'\n",
     )
     .action(async (node: string | undefined, options: QueryOptions) =>
-      (await loadQueries()).printGossipInfo(node, options, context),
+      (await import('./gossip-info.ts')).printGossipInfo(node, options, context),
     )
   defineQueryCommand(program, 'failuredetector', 'show the suspicion level (phi) of each member')
     .option('-w, --watch', 'update the table continuously, until Ctrl-C')

@@ -162,8 +162,8 @@ test('the report has both curves, and a simulation replays a pause from the hist
   expect(decodeURIComponent(csv)).toMatch(/^simulated,[\d.]+,1$[^]*^measured,[\d.]+,1$/m)
 
   const state = (n2 as unknown as Host).features.get(history)
-  state.onEvent?.({ kind: 'node.stalled', millis: 100_000 })
-  const study = ['--since', '1h', '--seeds', '1-2', '--set', 'phiAcceptablePause=120000', '--json']
+  state.onEvent?.({ kind: 'node.stalled', millis: 30_000 })
+  const study = ['--since', '1h', '--seeds', '1-2', '--set', 'phiAcceptablePause=500', '--json']
   const { out } = await murmur(n1, 'simulate', 'cluster', '--data', join(base, 'runs'), ...study)
   expect(JSON.parse(out)).toMatchObject({
     replay: { rows: [{ downs: [1, 1] }, { downs: [0, 0] }] },
