@@ -267,7 +267,8 @@ export class Zone {
     const onlyAfter = onlyBefore.slice()
     const { table, count } = this.buildReplicaTable()
     for (let i = 0, token = this.first; i < this.size; i++, token = at(this.next, token)) {
-      const [before, after] = [i * count, ((i + 1) % this.size) * count]
+      const before = i * count
+      const after = ((i + 1) % this.size) * count
       onlyBefore[token] = findFirstNotIn(table, before, after, count)
       onlyAfter[token] = findFirstNotIn(table, after, before, count)
     }

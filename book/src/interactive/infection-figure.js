@@ -2139,8 +2139,14 @@
   }
   function writeUtf8(text2, into, offset) {
     const { length } = text2;
-    let end = offset;
-    for (let i = 0; i < length; i++) {
+    let i = 0;
+    for (; i < length; i++) {
+      const unit = text2.charCodeAt(i);
+      if (unit >= 128) break;
+      into[offset + i] = unit;
+    }
+    let end = offset + i;
+    for (; i < length; i++) {
       const unit = text2.charCodeAt(i);
       if (unit < 128) into[end++] = unit;
       else if (!isSurrogate(unit)) end = writeCodePoint(unit, into, end);
