@@ -1,12 +1,13 @@
 /**
  * Measures owner and replica lookups, and the cost of building, changing and holding a ring. Other
- * libraries are measured in the same run. Figures are CPU time, best of several rounds.
+ * libraries are measured in the same run. Figures are CPU time, the median of several rounds. The
+ * libraries take turns in the rounds of lookups, so that a busy moment harms all alike.
  *
  *   node bench/ring.ts
  */
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { assertDefined } from '../src/base/assert.ts'
+import { assertDefined, at } from '../src/base/assert.ts'
 import { randomTokens } from '../src/ring/allocate.ts'
 import type { TokenAssignment } from '../src/ring/member.ts'
 import { Placement } from '../src/ring/placement.ts'
@@ -15,43 +16,46 @@ import { Ring } from '../src/ring/ring.ts'
 import { formatToken } from '../src/ring/token.ts'
 import { printRecord, type RecordOf } from './publish/records.ts'
 import { listInstalledPeers } from './ring-peers.mjs'
+import { median } from './statistics.ts'
 
 const KEYS = 16384
-const ROUNDS = 7
+const ROUNDS = 15
+const ROUND_MS = 20
 const RF3 = networkTopologyStrategy({ dc1: 3 })
 
 function cpuMillis(): number {
-  const { user, system } = process.cpuUsage()
+  const { user, system } = process.threadCpuUsage()
   return (user + system) / 1000
 }
 
-/** Calls per second of CPU time, in the best round. */
-function measureRate(call: (i: number) => unknown): number {
-  for (let i = 0; i < 50000; i++) call(i & (KEYS - 1))
-  let best = 0
-  for (let round = 0; round < ROUNDS; round++) {
-    const start = cpuMillis()
-    let calls = 0
-    let used = 0
-    while (used < 60) {
-      for (let i = 0; i < 2000; i++) call((calls + i) & (KEYS - 1))
-      calls += 2000
-      used = cpuMillis() - start
-    }
-    best = Math.max(best, (calls / used) * 1000)
-  }
-  return best
+type Lookup = (key: string) => unknown
+
+/** Returns each lookup's calls per second of CPU time. */
+function measureRates(lookups: readonly Lookup[], keys: readonly string[]): number[] {
+  const runRound = (): number[] => lookups.map((lookup) => measureRate(lookup, keys))
+  // The first rounds include compilation.
+  const rounds = Array.from({ length: 2 + ROUNDS }, runRound).slice(2)
+  return lookups.map((_, i) => median(rounds.map((rates) => at(rates, i))))
 }
 
-/** The lowest CPU time of `times` calls, in milliseconds. */
-function measureMinCpu(times: number, call: (i: number) => unknown): number {
-  let least = Infinity
-  for (let i = 0; i < times; i++) {
-    const start = cpuMillis()
-    call(i)
-    least = Math.min(least, cpuMillis() - start)
+function measureRate(lookup: Lookup, keys: readonly string[]): number {
+  const start = cpuMillis()
+  for (let calls = 0; ;) {
+    for (const end = calls + 2000; calls < end; calls++) lookup(keys[calls & (KEYS - 1)] ?? '')
+    const used = cpuMillis() - start
+    if (used >= ROUND_MS) return (calls / used) * 1000
   }
-  return least
+}
+
+/** The median CPU time of `times` calls, in milliseconds. */
+function measureCpu(times: number, call: (i: number) => unknown): number {
+  return median(
+    Array.from({ length: times }, (_, i) => {
+      const start = cpuMillis()
+      call(i)
+      return cpuMillis() - start
+    }),
+  )
 }
 
 async function measureHeapAfterGc(): Promise<number> {
@@ -76,7 +80,7 @@ async function printRetainedKib(name: string, nodes: number): Promise<void> {
   const points = peer?.points ?? 256
   const all = createTokenClaims(nodes, points)
   const named = toPeerNodes(all)
-  const build = (): unknown => peer?.make(named) ?? createWarmPlacement(all)
+  const build = (): unknown => peer?.make(named) ?? createWarmPlacement(Ring.of(all))
   // Build once first, so that one-time allocations are not attributed to the ring.
   build()
   const before = await measureHeapAfterGc()
@@ -86,8 +90,8 @@ async function printRetainedKib(name: string, nodes: number): Promise<void> {
 }
 
 /** Includes the replica table, which the first lookup builds lazily. */
-function createWarmPlacement(all: readonly TokenAssignment[]): Placement {
-  const placement = new Placement(Ring.of(all), RF3)
+function createWarmPlacement(ring: Ring): Placement {
+  const placement = new Placement(ring, RF3)
   placement.replicasAt(0)
   return placement
 }
@@ -109,9 +113,17 @@ function createTokenClaims(nodes: number, tokens: number): TokenAssignment[] {
 }
 
 const texts = Array.from({ length: KEYS }, (_, i) => `user:${(i * 2654435761) % 4294967296}:${i}`)
-const text = (i: number): string => texts[i] ?? ''
+const longTexts = texts.map((text) => text.padEnd(75, '/profile'))
+const cyrillicTexts = texts.map((text) => text.replace('user', 'пользователь'))
 
-function benchOwnRing(nodes: number, points: number): RecordOf<'ring'> {
+/** A library's lookups, and its other figures. */
+interface Subject {
+  readonly owner: Lookup
+  readonly replicas: Lookup
+  readonly record: Omit<RecordOf<'ring'>, 'owners' | 'longOwners' | 'cyrillicOwners' | 'lists'>
+}
+
+function benchOwnRing(nodes: number, points: number): Subject {
   const all = createTokenClaims(nodes, points)
   const own = randomTokens(Ring.of([]), points, 'zz')
   const joiner = { id: 'zz', dc: 'dc1', rack: 'r0', tokens: own }
@@ -120,52 +132,67 @@ function benchOwnRing(nodes: number, points: number): RecordOf<'ring'> {
   const grown = ring.with(joiner)
   const late = Ring.of([...all, joiner])
   return {
-    system: 'murmur',
-    points,
-    owners: measureRate((i) => ring.ownerOfKey(text(i))),
-    lists: measureRate((i) => placement.replicasOfKey(text(i))),
-    build: measureMinCpu(30, () => new Placement(Ring.of(all), RF3)),
-    add: measureMinCpu(100, () => new Placement(ring.with(joiner), RF3)),
-    kib: Number(measureRetainedKib('ours', nodes)),
-    agree: measureAgreement(
-      (i) => grown.ownerOfKey(text(i))?.id,
-      (i) => late.ownerOfKey(text(i))?.id,
-    ),
+    owner: (key) => ring.ownerOfKey(key),
+    replicas: (key) => placement.replicasOfKey(key),
+    record: {
+      system: 'murmur',
+      points,
+      build: measureCpu(31, () => createWarmPlacement(Ring.of(all))),
+      add: measureCpu(31, () => createWarmPlacement(ring.with(joiner))),
+      kib: Number(measureRetainedKib('ours', nodes)),
+      agree: measureAgreement(
+        (key) => grown.ownerOfKey(key)?.id,
+        (key) => late.ownerOfKey(key)?.id,
+      ),
+    },
   }
 }
 
-function benchPeers(nodes: number): RecordOf<'ring'>[] {
+function benchPeers(nodes: number): Subject[] {
   return listInstalledPeers().map(({ name, version, points, make }) => {
     const all = toPeerNodes(createTokenClaims(nodes, points))
-    const ring = make(all)
+    const { owner, replicas } = make(all)
     const early = make(all.slice(0, -1))
     early.owner('first')
     early.add(all.at(-1)?.name ?? '')
     const late = make(all)
     const agree = name.startsWith('cassandra')
       ? 1 // The driver is given its tokens, so insertion order cannot matter.
-      : measureAgreement(
-          (i) => early.owner(text(i)),
-          (i) => late.owner(text(i)),
-        )
-    const owners = measureRate((i) => ring.owner(text(i)))
-    const lists = measureRate((i) => ring.replicas(text(i)))
-    const build = measureMinCpu(3, () => make(all).replicas('first'))
-    const add = measureMinCpu(3, (i) => {
-      ring.add(`10.9.9.${i}:7946`)
-      ring.replicas('first')
+      : measureAgreement(early.owner, late.owner)
+    const build = measureCpu(5, () => make(all).replicas('first'))
+    const add = measureCpu(5, (i) => {
+      late.add(`10.9.9.${i}:7946`)
+      late.replicas('first')
     })
     const kib = Number(measureRetainedKib(name, nodes))
-    return { system: name, version, points, owners, lists, build, add, kib, agree }
+    return { owner, replicas, record: { system: name, version, points, build, add, kib, agree } }
   })
 }
 
-function measureAgreement(one: (i: number) => unknown, other: (i: number) => unknown): number {
-  let same = 0
-  for (let i = 0; i < KEYS; i++) if (one(i) === other(i)) same++
-  return same / KEYS
+function measureAgreement(one: Lookup, other: Lookup): number {
+  return texts.filter((key) => one(key) === other(key)).length / KEYS
+}
+
+function printRecords(subjects: readonly Subject[]): void {
+  const measure = (lookup: 'owner' | 'replicas', keys: readonly string[]): number[] =>
+    measureRates(
+      subjects.map((subject) => subject[lookup]),
+      keys,
+    )
+  const owners = measure('owner', texts)
+  const lists = measure('replicas', texts)
+  const longOwners = measure('owner', longTexts)
+  const cyrillicOwners = measure('owner', cyrillicTexts)
+  for (const [i, { record }] of subjects.entries())
+    printRecord('ring', {
+      ...record,
+      owners: at(owners, i),
+      lists: at(lists, i),
+      longOwners: at(longOwners, i),
+      cyrillicOwners: at(cyrillicOwners, i),
+    })
 }
 
 const [, , option, ring = '', size = '100'] = process.argv
 if (option === '--kept') await printRetainedKib(ring, Number(size))
-else for (const row of [benchOwnRing(100, 256), ...benchPeers(100)]) printRecord('ring', row)
+else printRecords([benchOwnRing(100, 256), ...benchPeers(100)])

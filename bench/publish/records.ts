@@ -167,6 +167,9 @@ export const RECORDS = {
     /** Owner lookups per second; `lists` are replica lookups. */
     owners: v.number(),
     lists: v.number(),
+    /** Like `owners`, for keys of 75 characters, and for keys with twelve Cyrillic letters. */
+    longOwners: v.number(),
+    cyrillicOwners: v.number(),
     /** Milliseconds to build the ring; `add` are those to add a node. */
     build: v.number(),
     add: v.number(),

@@ -8,7 +8,7 @@ import { RECORDS, type RecordKind, type RecordOf } from './records.ts'
 
 export const RESULTS_FOLDER = 'bench/results'
 /**
- * These take too long to repeat with every other part, or depend only on the planner or the simulator.
+ * These take too long to repeat with every other part, or depend only on the ring, the planner or the simulator.
  * Their tables name their own commit.
  */
 const SEPARATE_PARTS: readonly string[] = [
@@ -19,6 +19,7 @@ const SEPARATE_PARTS: readonly string[] = [
   'balance',
   'noise',
   'heavy-loss',
+  'ring',
   'validation-tuning',
 ] satisfies PartName[]
 

@@ -459,10 +459,17 @@ function ring(results: Results): Table {
   const row = acrossColumns(
     ['murmur', ...packages].map((system) => results.find('ring', 'ring', { system })),
   )
+  const commit = results.parts.get('ring')?.build.commit ?? NOT_MEASURED
   return [
-    ['', 'Murmuration', ...packages.map((name) => nameWithVersion(results, 'ring', name))],
+    [
+      `Commit ${commit}`,
+      'Murmuration',
+      ...packages.map((name) => nameWithVersion(results, 'ring', name)),
+    ],
     row('Tokens per node', ({ points }) => formatCount(points)),
     row('Owner lookups, million/s', ({ owners }) => formatNumber(owners / 1e6)),
+    row('The same, keys of 75 characters', ({ longOwners }) => formatNumber(longOwners / 1e6)),
+    row('The same, Cyrillic keys', ({ cyrillicOwners }) => formatNumber(cyrillicOwners / 1e6)),
     row('Replica lookups, million/s', ({ lists }) => formatNumber(lists / 1e6)),
     row('Build the ring', (record) => formatNumber(record.build, ' ms')),
     row('Add a node', ({ add }) => formatNumber(add, ' ms')),

@@ -23,9 +23,9 @@ function save(part: string, records: readonly object[], build = BUILD): void {
 
 test('results may differ in their commit, but not in the source of the product', () => {
   save('idle', [])
-  save('ring', [], { ...BUILD, commit: 'b' })
+  save('locks', [], { ...BUILD, commit: 'b' })
   expect(new Results(folder).parts.size).toBe(2)
-  save('ring', [], { ...BUILD, sourceHash: 'y' })
+  save('locks', [], { ...BUILD, sourceHash: 'y' })
   expect(() => new Results(folder)).toThrow('different builds')
 })
 
