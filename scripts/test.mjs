@@ -13,7 +13,7 @@ import { availableParallelism } from 'node:os'
 import { join, relative } from 'node:path'
 import { install } from './install.mjs'
 import { listFailures } from './jest/failures.mjs'
-import { SELECTIONS, selectTests } from './jest/tiers.mjs'
+import { SELECTIONS } from './jest/tiers.mjs'
 import { captureTool, root } from './run.mjs'
 
 /**
@@ -86,7 +86,7 @@ if (unmatched.length > 0) {
 install()
 const selections = []
 for (const tier of tiers) {
-  const files = await selectTests(tier.selection, listTestFiles(filters))
+  const files = listTestFiles(filters).filter(tier.selection)
   if (files.length > 0) selections.push({ tier, files })
 }
 if (selections.length === 0) {

@@ -1,7 +1,4 @@
-/**
- * Implements `jest --coverage` for bundled tests. Jest adds its counters in the module loader that
- * the bundle bypasses, so they are added while bundling instead.
- */
+/** Implements `jest --coverage`. Jest adds its counters in its own module loader, which we bypass. */
 import { createRequire } from 'node:module'
 import { relative } from 'node:path'
 import { root } from '../run.mjs'

@@ -3,14 +3,16 @@
  * process.
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { hash } from 'node:crypto'
 import { existsSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { fileURLToPath } from 'node:url'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import * as fc from 'fast-check'
-import { bundledTestUrl } from './bundle.mjs'
 import { takeCoverage } from './coverage.mjs'
 import { startCpuTimer } from './cpu-time.mjs'
 import { setGlobals } from './globals.mjs'
+import { registerModuleHooks } from './module-hooks.mjs'
 
 // Property tests draw the same values in every run, so that a commit passes or fails reproducibly.
 // The soak passes its own seed.
@@ -19,7 +21,7 @@ fc.configureGlobal({ seed: Number(process.env['TESTS_PROPERTY_SEED'] ?? 1) })
 const load = createRequire(import.meta.url)
 /**
  * @typedef {import('./environment.mjs').default} Environment
- * @typedef {[config: unknown, project: unknown, environment: Environment, runtime: object]} Parts
+ * @typedef {[config: { collectCoverage: boolean }, project: unknown, environment: Environment, runtime: object]} Parts
  * @typedef {(...args: [...Parts, path: string, ...more: unknown[]]) => Promise<object>} Framework
  */
 /** @type {{ default: Framework }} */
@@ -67,18 +69,18 @@ class SequentialContextStorage {
  * Fails a test file that has been started before. If a worker process crashes, Jest runs its file
  * again up to three times, and reports only the last result.
  *
- * @param {string} url the bundled test file, whose folder belongs to this run
+ * @param {string} path
  */
-function rejectRetry(url) {
-  const marker = `${fileURLToPath(url)}.started`
+function rejectRetry(path) {
+  const marker = join(process.env['TESTS_STARTED'] ?? '', hash('sha1', path))
   if (existsSync(marker)) throw new Error('The worker process crashed while it ran this file.')
   writeFileSync(marker, '')
 }
 
 /** @type {Framework} */
 export default async function run(config, project, environment, runtime, path, ...more) {
-  const url = bundledTestUrl(process.env['TESTS_BUNDLE'] ?? '', path)
-  rejectRetry(url)
+  rejectRetry(path)
+  registerModuleHooks({ coverage: config.collectCoverage })
   const getCpuSeconds = startCpuTimer(path)
   const nativeLoader = {
     /**
@@ -101,7 +103,7 @@ export default async function run(config, project, environment, runtime, path, .
     },
     requireModule: load,
     unstable_shouldLoadAsEsm: () => true,
-    unstable_importModule: () => import(url),
+    unstable_importModule: () => import(pathToFileURL(path).href),
     getAllCoverageInfoCopy: takeCoverage,
     /** @param {import('./globals.mjs').Globals} globals */
     setGlobalsForRuntime: (globals) => setGlobals({ ...globals, jest: environment.jest }),

@@ -2,8 +2,7 @@
  * Selects the tests that can reach sockets, disks, processes or threads, into which the soak injects
  * stalls. The other tests only compute.
  */
-import { build } from 'esbuild'
-import { root } from '../run.mjs'
+import { listImported } from './imports.mjs'
 
 const PLATFORM_MODULE =
   /^(node:(child_process|dgram|dns|fs|http|https|net|tls|worker_threads)|classic-level)(\/|$)/
@@ -16,28 +15,11 @@ const SIMULATORS = [
 ]
 
 /**
- * @param {readonly string[]} tests paths relative to the project
- * @returns {Promise<string[]>} those that import a platform module, directly or through other files
+ * Whether a test imports a platform module, directly or through other files.
+ *
+ * @param {string} test a path relative to the project
  */
-export async function selectPlatformTests(tests) {
-  const { metafile } = await build({
-    entryPoints: [...tests],
-    absWorkingDir: root,
-    outdir: 'unused',
-    write: false,
-    bundle: true,
-    splitting: true,
-    packages: 'external',
-    platform: 'node',
-    format: 'esm',
-    metafile: true,
-    logLevel: 'error',
-  })
-  return tests.filter((test) => {
-    const reached = new Set([test])
-    for (const file of reached)
-      for (const { path } of metafile.inputs[file]?.imports ?? [])
-        if (!SIMULATORS.some((pattern) => pattern.test(path))) reached.add(path)
-    return [...reached].some((path) => PLATFORM_MODULE.test(path))
-  })
+export function isPlatformTest(test) {
+  const imported = listImported([test], (path) => !SIMULATORS.some((each) => each.test(path)))
+  return imported.values().some((path) => PLATFORM_MODULE.test(path))
 }

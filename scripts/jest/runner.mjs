@@ -1,17 +1,20 @@
 /**
- * Extends Jest's runner to bundle the selected tests first, and to build dist/ and the last release
- * if one of them uses those. Watch mode calls `runTests` again for each run.
+ * Extends Jest's runner to build dist/ and the last release first, if a selected test uses those.
+ * Watch mode calls `runTests` again for each run.
  */
+import { mkdtempDisposableSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { tmpdir } from 'node:os'
+import { join, relative } from 'node:path'
 import { build } from '../build.mjs'
 import { root, runTypeScript } from '../run.mjs'
-import { bundleTests, removeBundle } from './bundle.mjs'
+import { listImported } from './imports.mjs'
 import { groupTests } from './sequencer.mjs'
 
 /** @type {typeof import('jest-runner')} */
 const { default: TestRunner } = createRequire(import.meta.url)('jest-runner')
 
-export default class BundlingRunner extends TestRunner {
+export default class BuildingRunner extends TestRunner {
   /**
    * @override
    * @param {Parameters<InstanceType<typeof TestRunner>['runTests']>} args
@@ -22,21 +25,15 @@ export default class BundlingRunner extends TestRunner {
     process.chdir(root)
     // No result may depend on the machine's time zone. Workers and their children inherit this one.
     process.env['TZ'] = 'UTC'
-    const paths = tests.map(({ path }) => path)
-    const { folder, sources } = await bundleTests(paths, {
-      coverage: this._globalConfig.collectCoverage,
-    })
-    try {
-      if (sources.includes('test/harness/built.ts') && !(await build({ library: true })))
-        throw new Error('The build failed: see above.')
-      if (sources.includes('test/harness/release-builds.ts'))
-        runTypeScript('test/harness/build-last-release.ts', [])
-      // Worker processes inherit both: test/harness/built.ts reads the first, and framework.mjs the second.
-      process.env['DIST_IS_BUILT'] = 'all'
-      process.env['TESTS_BUNDLE'] = folder
-      for (const group of groupTests(tests, root)) await super.runTests(group, ...rest)
-    } finally {
-      removeBundle(folder)
-    }
+    const imported = listImported(tests.map(({ path }) => relative(root, path)))
+    if (imported.has('test/harness/built.ts') && !(await build({ library: true })))
+      throw new Error('The build failed: see above.')
+    if (imported.has('test/harness/release-builds.ts'))
+      runTypeScript('test/harness/build-last-release.ts', [])
+    using started = mkdtempDisposableSync(join(tmpdir(), 'murmur-started-tests-'))
+    // Worker processes inherit both: test/harness/built.ts reads the first, and framework.mjs the second.
+    process.env['DIST_IS_BUILT'] = 'all'
+    process.env['TESTS_STARTED'] = started.path
+    for (const group of groupTests(tests, root)) await super.runTests(group, ...rest)
   }
 }

@@ -1,40 +1,22 @@
 /** Selects test files by tier. test/README.md describes the tiers. */
+import { isPlatformTest } from './platform-tests.mjs'
 
-/**
- * @typedef {{ includes: (path: string) => boolean, isPlatformOnly: boolean }} Selection paths are
- *   relative to the project. `isPlatformOnly` keeps only the files that use real sockets, disks or
- *   processes
- */
-
-/** @param {string} path */
-function getKind(path) {
-  return /\.(medium|slow|release)\.test\.ts$/.exec(path)?.[1] ?? 'quick'
-}
+/** @typedef {(path: string) => boolean} Selection takes a path relative to the project */
 
 /**
  * @param {...string} kinds
  * @returns {Selection}
  */
 function defineTier(...kinds) {
-  return { includes: (path) => kinds.includes(getKind(path)), isPlatformOnly: false }
+  return (path) => kinds.includes(/\.(medium|slow|release)\.test\.ts$/.exec(path)?.[1] ?? 'quick')
 }
+
+const isPortable = defineTier('quick', 'medium')
 
 /** `npm test -- --NAME` runs the selection of that name. */
 export const SELECTIONS = {
   quick: defineTier('quick'),
   slow: defineTier('medium', 'slow'),
   release: defineTier('release'),
-  platform: { ...defineTier('quick', 'medium'), isPlatformOnly: true },
-}
-
-/**
- * @param {Selection} selection
- * @param {readonly string[]} paths
- */
-export async function selectTests({ includes, isPlatformOnly }, paths) {
-  const included = paths.filter(includes)
-  if (!isPlatformOnly) return included
-  // Imported late, because esbuild may only just have been installed.
-  const { selectPlatformTests } = await import('./platform-tests.mjs')
-  return selectPlatformTests(included)
+  platform: (/** @type {string} */ path) => isPortable(path) && isPlatformTest(path),
 }

@@ -7,7 +7,7 @@ import { symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { Chapter } from '../../book/course/chapter.ts'
-import { preserveImportMeta } from '../../scripts/jest/bundle.mjs'
+import { preserveImportMeta } from '../harness/bundled.ts'
 import { configureCargo } from './reader.ts'
 
 const COMMAND = 'book/course/mine.ts'

@@ -1,7 +1,6 @@
 /** Checks the rules of README.md that keep tests from dropping out of their tier. */
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
-import { selectPlatformTests } from '../../scripts/jest/platform-tests.mjs'
 import { SELECTIONS } from '../../scripts/jest/tiers.mjs'
 import { readSources } from '../harness/sources.ts'
 
@@ -13,7 +12,7 @@ const testFiles = sources.map(({ path }) => path).filter((path) => path.endsWith
 const readme = readFileSync('test/README.md', 'utf8')
 
 function listFiles(...tiers: readonly (keyof typeof SELECTIONS)[]): string[] {
-  return tiers.flatMap((tier) => testFiles.filter(SELECTIONS[tier].includes)).sort()
+  return tiers.flatMap((tier) => testFiles.filter(SELECTIONS[tier])).sort()
 }
 
 test('every test file is in exactly one tier', () => {
@@ -47,7 +46,7 @@ test('no portable test can skip itself on another machine', () => {
   expect(skipping.map(({ path }) => path)).toEqual([])
 })
 
-test('the platform files include the golden traces, the released interfaces and a real cluster, but no pure computation or simulation', async () => {
+test('the platform files include the golden traces, the released interfaces and a real cluster, but no pure computation or simulation', () => {
   const required = portable
     .map(({ path }) => path)
     .filter((path) => /^test\/(golden|released|end-to-end)\//.test(path))
@@ -58,5 +57,5 @@ test('the platform files include the golden traces, the released interfaces and 
     'test/features/kv/core/batch-reads.medium.test.ts',
   ]
   expect(portable.map(({ path }) => path)).toEqual(expect.arrayContaining(computations))
-  expect(await selectPlatformTests([...required, ...computations])).toEqual(required)
+  expect([...required, ...computations].filter(SELECTIONS.platform)).toEqual(required)
 })

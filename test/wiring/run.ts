@@ -8,7 +8,7 @@ import { readFileSync, rmSync } from 'node:fs'
 import { relative, resolve } from 'node:path'
 import { Worker } from 'node:worker_threads'
 import ts from 'typescript'
-import { preserveImportMeta } from '../../scripts/jest/bundle.mjs'
+import { preserveImportMeta } from '../harness/bundled.ts'
 import { ASSEMBLIES } from './assemblies.ts'
 import { addSwitches, applyRemoval, listRemovals, type Removal } from './removals.ts'
 
