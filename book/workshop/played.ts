@@ -1,5 +1,5 @@
 /** Checks that the bundles of the interactive figures are up to date. */
-import { buildFigureScripts } from '../../scripts/interactive.mjs'
+import { buildFigureScripts } from '../../scripts/interactive.ts'
 import type { Rule } from './book.ts'
 
 export const playedRule: Rule = {

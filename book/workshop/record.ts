@@ -4,7 +4,7 @@
  */
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { buildFigureScripts } from '../../scripts/interactive.mjs'
+import { buildFigureScripts } from '../../scripts/interactive.ts'
 import { appendicesNow } from './appendices.ts'
 import { readBook, root } from './book.ts'
 import { recordedNow } from './recordings.ts'

@@ -1,7 +1,7 @@
 /**
  * Imports the commands of the features in `list.ts`. The list cannot import them itself, because it
  * is part of the library, which must not depend on the CLI or on commander. The bundle has
- * static imports in place of this module, which load faster: see `scripts/bundle.mjs`.
+ * static imports in place of this module, which load faster: see `scripts/bundle.ts`.
  */
 import type { FeatureCommands } from '../cli/feature-commands.ts'
 import { FEATURES } from './list.ts'

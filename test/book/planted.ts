@@ -3,7 +3,7 @@
  */
 import { appendicesNow } from '../../book/workshop/appendices.ts'
 import { readBook, type Book } from '../../book/workshop/book.ts'
-import { buildFigureScripts } from '../../scripts/interactive.mjs'
+import { buildFigureScripts } from '../../scripts/interactive.ts'
 import { perform } from '../../book/workshop/commands.ts'
 
 const COMMAND = 'node scripts/lesson.mjs moved --keys 200 --svg moved.svg'

@@ -8,8 +8,8 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync } from 'node:fs'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { findMdbook } from '../../scripts/mdbook.mjs'
-import { NO_BROWSER_MESSAGE, printBook } from '../../scripts/print.mjs'
+import { findMdbook } from '../../scripts/mdbook.ts'
+import { NO_BROWSER_MESSAGE, printBook } from '../../scripts/print.ts'
 import { assertDefined } from '../../src/base/assert.ts'
 
 const interactiveFigureHtml = (name: string): string =>

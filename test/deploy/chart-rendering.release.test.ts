@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { parseAllDocuments } from 'yaml'
-import { findOnPath } from '../../scripts/mdbook.mjs'
+import { findOnPath } from '../../scripts/mdbook.ts'
 
 interface Container {
   readonly resources: { readonly requests?: { readonly memory?: string | number } }

@@ -1,7 +1,7 @@
 /** Runs the scripts whose hosts are namespaces. */
 import { spawn, spawnSync } from 'node:child_process'
 import { dirname } from 'node:path'
-import { findOnPath } from '../../scripts/mdbook.mjs'
+import { findOnPath } from '../../scripts/mdbook.ts'
 import { ensureBuilt } from '../harness/built.ts'
 import { waitForExit } from '../harness/live-cluster.ts'
 

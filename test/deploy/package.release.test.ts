@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { basename, dirname, join, posix, relative, resolve } from 'node:path'
 import ts from 'typescript'
 import * as v from 'valibot'
-import { listFiles } from '../../scripts/files.mjs'
+import { listFiles } from '../../scripts/files.ts'
 import {
   DECLARATION_FILES,
   getExamplePath,

@@ -20,7 +20,7 @@ afterEach(() => cluster.close())
 /** Starts three agents in the background, and returns the output. */
 async function npmStart(...args: readonly string[]): Promise<string> {
   const flags = ['--dir', cluster.dir, '--base-port', String(await freeBasePort()), '-n', '3']
-  const child = spawn(process.execPath, ['scripts/start.mjs', ...flags, '--detach', ...args])
+  const child = spawn(process.execPath, ['scripts/start.ts', ...flags, '--detach', ...args])
   const result = await waitForExit(child)
   expect(result).toMatchObject({ code: 0 })
   return result.out

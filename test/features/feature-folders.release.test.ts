@@ -90,7 +90,7 @@ async function buildAndJoinRing(): Promise<void> {
   const config = { extends: './tsconfig.json', include: entries }
   writeFileSync(join(copy, 'tsconfig.check.json'), JSON.stringify(config))
   await runNode('node_modules/typescript-native/bin/tsc', '-p', 'tsconfig.check.json')
-  const script = "import { build } from './scripts/build.mjs'; console.log(await build({}))"
+  const script = "import { build } from './scripts/build.ts'; console.log(await build({}))"
   expect(await runNode('--input-type=module', '--eval', script)).toBe('true\n')
 
   const seed = await start('complete', { expect: 1 })

@@ -1,5 +1,5 @@
 /** Locates the local Chromium for browser tests. The path is undefined if it is not installed. */
-import { findOnPath } from '../../scripts/mdbook.mjs'
+import { findOnPath } from '../../scripts/mdbook.ts'
 
 const path = process.env['PATH'] ?? ''
 

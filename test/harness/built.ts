@@ -11,5 +11,5 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
  */
 export async function ensureBuilt(): Promise<void> {
   if (process.env['DIST_IS_BUILT'] !== undefined) return
-  await promisify(execFile)(process.execPath, ['scripts/build.mjs'], { cwd: root })
+  await promisify(execFile)(process.execPath, ['scripts/build.ts'], { cwd: root })
 }

@@ -7,15 +7,12 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { findDifference, NPM_CI, readLockPackages } from '../../scripts/install.mjs'
+import { findDifference, NPM_CI, readLockPackages } from '../../scripts/install.ts'
 
 export { LAST_RELEASE } from '../released/fixtures.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const CACHE = join(root, '.murmur/released')
-const BUILD_SCRIPT =
-  "import('./scripts/build.mjs').then(async ({ build }) => " +
-  'process.exit((await build({ library: true })) ? 0 : 1))'
 
 /**
  * @returns the path of the commit's CLI, `dist/murmur.js`
@@ -30,7 +27,7 @@ export function buildCommit(commit: string): string {
     try {
       extractSources(commit, staging)
       provideDependencies(staging)
-      execFileSync(process.execPath, ['-e', BUILD_SCRIPT], { cwd: staging, stdio: 'pipe' })
+      execFileSync('npm', ['run', 'build'], { cwd: staging, stdio: 'pipe' })
       if (!existsSync(folder)) renameSync(staging, folder)
     } finally {
       rmSync(staging, { recursive: true, force: true })

@@ -1,7 +1,7 @@
 /** Runs the judge once for each kind of workload. `npm run soak -- judge` runs other seeds. */
 import { expect, test } from '@jest/globals'
 import { spawn } from 'node:child_process'
-import { findOnPath } from '../../scripts/mdbook.mjs'
+import { findOnPath } from '../../scripts/mdbook.ts'
 import { ensureBuilt } from '../harness/built.ts'
 import { waitForExit } from '../harness/live-cluster.ts'
 

@@ -3,10 +3,10 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import CostReporter from '../../scripts/jest/cost-reporter.mjs'
-import { COMMITTED_COSTS, MEASURED_COSTS } from '../../scripts/jest/cost-table.mjs'
-import { readCosts, updateCosts } from '../../scripts/jest/cost-table.mjs'
-import { groupTests, sortLongestFirst } from '../../scripts/jest/sequencer.mjs'
+import CostReporter from '../../scripts/jest/cost-reporter.ts'
+import { COMMITTED_COSTS, MEASURED_COSTS } from '../../scripts/jest/cost-table.ts'
+import { readCosts, updateCosts } from '../../scripts/jest/cost-table.ts'
+import { groupTests, sortLongestFirst } from '../../scripts/jest/sequencer.ts'
 
 type FileResult = Parameters<CostReporter['onRunComplete']>[1]['testResults'][number]
 

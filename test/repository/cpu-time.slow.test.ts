@@ -1,7 +1,7 @@
 /** Tests the measurement of a test file's CPU time, with processes that use a known amount. */
 import { expect, test } from '@jest/globals'
 import { execFileSync } from 'node:child_process'
-import { OrphanSampler, startCpuTimer } from '../../scripts/jest/cpu-time.mjs'
+import { OrphanSampler, startCpuTimer } from '../../scripts/jest/cpu-time.ts'
 import { until } from '../harness/until.ts'
 
 const WORK_SECONDS = 0.5

@@ -63,7 +63,7 @@ const folder = mkdtempSync(join(tmpdir(), 'murmur-lint-'))
 let flaggedFiles: readonly string[]
 
 beforeAll(() => {
-  for (const name of ['.oxlintrc.json', 'scripts/lint.mjs']) cpSync(name, join(folder, name))
+  for (const name of ['.oxlintrc.json', 'scripts/lint.ts']) cpSync(name, join(folder, name))
   for (const [path, text] of Object.entries({ ...VIOLATIONS, ...ALLOWED })) {
     mkdirSync(dirname(join(folder, path)), { recursive: true })
     writeFileSync(join(folder, path), text)

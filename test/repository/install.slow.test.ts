@@ -6,7 +6,7 @@ import { symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-const INSTALL = `node -e "import('./scripts/install.mjs').then(({ install }) => install())"`
+const INSTALL = `node -e "import('./scripts/install.ts').then(({ install }) => install())"`
 
 let folder = ''
 

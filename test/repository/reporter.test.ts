@@ -1,8 +1,8 @@
 /** Tests what the reporter of `npm test` prints. */
 import { expect, jest, test } from '@jest/globals'
-import { listFailures } from '../../scripts/jest/failures.mjs'
-import { Progress } from '../../scripts/jest/progress.mjs'
-import Reporter from '../../scripts/jest/reporter.mjs'
+import { listFailures } from '../../scripts/jest/failures.ts'
+import { Progress } from '../../scripts/jest/progress.ts'
+import Reporter from '../../scripts/jest/reporter.ts'
 
 type FileResult = Parameters<Reporter['onTestResult']>[1]
 

@@ -4,11 +4,11 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
-import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import * as v from 'valibot'
-import { findDifference } from '../../scripts/install.mjs'
+import { findDifference } from '../../scripts/install.ts'
 
 /** Copies the given project files into a new temporary directory. */
 function copyToTempDir(...names: readonly string[]): string {
@@ -18,10 +18,11 @@ function copyToTempDir(...names: readonly string[]): string {
 }
 
 test('a build step reruns only if its input hash changed or an output is missing', () => {
-  const folder = copyToTempDir('scripts', 'package.json', 'src/features/list.ts')
+  const folder = copyToTempDir('scripts', 'package.json')
+  for (const name of ['src', 'node_modules']) symlinkSync(resolve(name), join(folder, name))
   const script = `
     import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
-    import { once } from './scripts/build.mjs'
+    import { once } from './scripts/build.ts'
     const file = process.cwd() + '/dist/made.js'
     const work = async () => { console.log('made'); mkdirSync('dist', { recursive: true }); writeFileSync(file, ''); return true }
     for (const hash of ['a', 'a', 'b', 'b']) await once('part', hash, work, () => [file])
@@ -67,9 +68,9 @@ describe('the dependency installer', () => {
     },
   )
 
-  test('the build script loads without any installed packages', () => {
-    const folder = copyToTempDir('scripts', 'package.json', 'src/features/list.ts')
-    const args = ['--input-type=module', '--eval', "await import('./scripts/build.mjs')"]
+  test('loads without any installed packages', () => {
+    const folder = copyToTempDir('scripts', 'package.json')
+    const args = ['--input-type=module', '--eval', "await import('./scripts/install.ts')"]
     const { stderr } = spawnSync(process.execPath, args, { cwd: folder, encoding: 'utf8' })
     rmSync(folder, { recursive: true })
     expect(stderr).toBe('')

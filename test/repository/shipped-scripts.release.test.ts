@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { findOnPath } from '../../scripts/mdbook.mjs'
+import { findOnPath } from '../../scripts/mdbook.ts'
 
 const SHIPPED_FOLDERS = ['book/course', 'deploy', 'docs', 'examples', 'go']
 

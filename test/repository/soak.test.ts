@@ -1,6 +1,6 @@
 /** Tests the commands of `npm run soak` without running them. */
 import { expect, test } from '@jest/globals'
-import { listParts, type Part } from '../../scripts/soak-parts.mjs'
+import { listParts, type Part } from '../../scripts/soak-parts.ts'
 import { MIN_RUNS_FOR_COVERAGE } from '../../simulations/command/swarm/swarm.ts'
 import { readSources } from '../harness/sources.ts'
 

@@ -1,7 +1,7 @@
 /** Checks the rules of README.md that keep tests from dropping out of their tier. */
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
-import { SELECTIONS } from '../../scripts/jest/tiers.mjs'
+import { SELECTIONS } from '../../scripts/jest/tiers.ts'
 import { readSources } from '../harness/sources.ts'
 
 const MAX_FILES_OUTSIDE_CI = 8

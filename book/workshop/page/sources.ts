@@ -14,7 +14,7 @@ export function use(wanted: Change): void {
 }
 
 /**
- * What a file exports. scripts/toys.mjs puts a call of this in its place.
+ * What a file exports. scripts/toys.ts puts a call of this in its place.
  *
  * @param imports what the file may ask for, by the name that it uses
  * @public

@@ -9,7 +9,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { assertDefined } from '../../../src/base/assert.ts'
 import { parseRingScenario } from '../../../simulations/command/ring-file.ts'
-import { bundleOptions } from '../../../scripts/bundle.mjs'
+import { bundleOptions } from '../../../scripts/bundle.ts'
 import { createBugPlugin } from './bundle.ts'
 import { ringBugs } from './planted-ring.ts'
 

@@ -1,6 +1,6 @@
 /**
  * The classes that may occur in a node's state, under their names in a snapshot. Do not edit: each
- * build derives this file with `scripts/node-classes.mjs`.
+ * build derives this file with `scripts/node-classes.ts`.
  */
 export { AcceptorStorage } from '../../../locks/acceptor-storage.ts'
 export { Admission } from '../../../gossip/membership/admission.ts'
