@@ -7,7 +7,6 @@ import { mkdtempDisposableSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
-import { build } from '../build.ts'
 import { root, runTypeScript } from '../run.ts'
 import { listImported } from './imports.ts'
 import { groupTests } from './sequencer.ts'
@@ -24,7 +23,8 @@ export default class BuildingRunner extends TestRunner {
     // No result may depend on the machine's time zone. Workers and their children inherit this one.
     process.env['TZ'] = 'UTC'
     const imported = listImported(tests.map(({ path }) => relative(root, path)))
-    if (imported.has('test/harness/built.ts') && !(await build({ library: true })))
+    // The build loads a few source files, which this process must load only through the tests' hooks.
+    if (imported.has('test/harness/built.ts') && runTypeScript('scripts/build.ts', []) !== 0)
       throw new Error('The build failed: see above.')
     if (imported.has('test/harness/release-builds.ts'))
       runTypeScript('test/harness/build-last-release.ts', [])
