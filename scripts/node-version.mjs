@@ -8,7 +8,7 @@ const text = readFileSync(new URL('../package.json', import.meta.url), 'utf8')
 
 /** The project's package.json. */
 export const manifest =
-  /** @type {{ version: string, description: string, exports: Record<string, { default: string }>, engines: { node: string } }} */ (
+  /** @type {{ version: string, description: string, exports: Record<string, { default: string, types: string }>, engines: { node: string } }} */ (
     JSON.parse(text)
   )
 

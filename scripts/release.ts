@@ -101,7 +101,7 @@ async function release(repository: string | undefined) {
   const [packed = ''] = readdirSync(folder)
   const content = join(work, 'content')
   run('sh', [join(root, 'deploy/pack.sh'), content], root)
-  if (links !== undefined) addLinks(links, packed, content)
+  rewriteManifest(links, packed, content)
   writeHelp(join(content, 'share'))
   for (const [processor, integrity] of Object.entries(BUNDLED_NODE.processors)) {
     console.log(`Making the files for Linux on ${processor} ...`)
@@ -171,13 +171,12 @@ function createPackageLinks(repository: string) {
 }
 
 /**
- * Adds the repository links to package.json, both in the npm package and in the content of the
- * other packages.
+ * Rewrites package.json, in the npm package and in the content of the other packages. It gets the
+ * repository's links, and loses the scripts: they work only in a checkout, and npm warns of `prepare`.
  */
-function addLinks(links: object, packed: string, content: string) {
+function rewriteManifest(links: object | undefined, packed: string, content: string) {
   run('tar', ['-xzf', join(folder, packed), '-C', work], work)
   const unpacked = join(work, 'package')
-  // Drop the scripts: they work only in a checkout.
   const text = JSON.stringify({ ...manifest, ...links, scripts: undefined }, null, 2)
   for (const directory of [unpacked, content])
     writeFileSync(join(directory, 'package.json'), `${text}\n`)
