@@ -1,7 +1,7 @@
 /**
- * Subscribes to the application's abort signals. Node warns of a leak at the eleventh listener on a
- * signal, and an application may pass its shutdown signal to hundreds of calls, so all calls share
- * one listener.
+ * Subscribes to the application's abort signals. Adding a listener takes Node time in proportion to
+ * their number, and an application may pass its shutdown signal to thousands of calls, so all calls
+ * share one listener.
  */
 import { MAX_TIMER_MS } from '../base/timers.ts'
 

@@ -55,10 +55,6 @@ export async function readJsonFile<Shape extends v.GenericSchema>(
  * Syncs a directory's entries to disk. Without this, a newly created file may disappear in a crash.
  */
 export async function syncDirectory(path: string): Promise<void> {
-  const folder = await open(path)
-  try {
-    await folder.sync()
-  } finally {
-    await folder.close()
-  }
+  await using folder = await open(path)
+  await folder.sync()
 }

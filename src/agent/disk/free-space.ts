@@ -1,50 +1,12 @@
 /** Measures the free space on a directory's disk, and enforces a reserve. */
-import { execFile } from 'node:child_process'
 import { opendir, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 
-/** The relevant fields of statvfs(3). */
-export interface FileSystemStats {
-  /** Free fragments available to an unprivileged process. */
-  readonly bavail: number
-  /** The preferred I/O block size. On virtiofs and FUSE it is much larger than a fragment. */
-  readonly bsize: number
-  /** The fragment size in bytes. Node 26.0 does not report it. */
-  readonly frsize?: number
-}
-
-export interface DiskInspector {
-  readonly statfs: (directory: string) => Promise<FileSystemStats>
-  /**
-   * Gets the fragment size from the `stat` command, for Node versions that do not report it.
-   * @throws if the command fails
-   */
-  readonly getFragmentSize: (directory: string) => Promise<number>
-}
-
-/** The smallest memory page. A block size up to this is assumed to equal the fragment size. */
-const MIN_PAGE_BYTES = 4096
-
-const systemInspector: DiskInspector = {
-  statfs: (directory) => statfs(directory),
-  getFragmentSize: (directory) =>
-    new Promise((resolve, reject) => {
-      execFile('stat', ['-f', '-c', '%S', directory], (error, stdout) => {
-        if (error === null) resolve(Number(stdout))
-        else reject(new Error('stat did not report the fragment size', { cause: error }))
-      })
-    }),
-}
-
 /** Returns the bytes available to the agent on the disk that holds a directory. */
-export async function getFreeBytes(
-  directory: string,
-  inspector = systemInspector,
-): Promise<number> {
-  const { bavail, bsize, frsize } = await inspector.statfs(directory)
-  if (frsize !== undefined || bsize <= MIN_PAGE_BYTES) return bavail * (frsize ?? bsize)
-  const fragment = await inspector.getFragmentSize(directory).catch(() => bsize)
-  return bavail * (fragment > 0 ? fragment : bsize)
+export async function getFreeBytes(directory: string): Promise<number> {
+  // `bavail` counts fragments. On virtiofs and FUSE, `bsize` is much larger than one.
+  const { bavail, frsize } = await statfs(directory)
+  return bavail * frsize
 }
 
 /**

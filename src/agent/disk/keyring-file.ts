@@ -89,7 +89,7 @@ export async function writeKeyring(path: string, { keys, mode }: Keyring): Promi
 }
 
 async function readPrivateFile(path: string, acceptsMode = false): Promise<Buffer> {
-  const file = await open(path, 'r').catch((error: unknown) => {
+  await using file = await open(path, 'r').catch((error: unknown) => {
     throw createReadError(path, error)
   })
   try {
@@ -118,8 +118,6 @@ async function readPrivateFile(path: string, acceptsMode = false): Promise<Buffe
     return buffer.subarray(0, bytesRead)
   } catch (error) {
     throw error instanceof OperatorError ? error : createReadError(path, error)
-  } finally {
-    await file.close()
   }
 }
 

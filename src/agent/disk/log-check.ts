@@ -3,6 +3,12 @@
  * record and the rest of its block; this reader reports it. The format is described in LevelDB's
  * log_format.md: blocks of 32 KiB, and records with a CRC-32C, length and type.
  */
+import { crc32c } from 'node:zlib'
+
+declare module 'node:zlib' {
+  /** Node's types lack it. */
+  function crc32c(bytes: Uint8Array, before?: number): number
+}
 
 /**
  * A file that poses as a corrupt log, placed in stores whose values have checksums. It stops builds
@@ -279,27 +285,6 @@ export function hasCorruptLength(log: Buffer, offset: number): boolean {
     if (maskCrc(crc) === stored) return true
   }
   return false
-}
-
-/** The Castagnoli polynomial, bit-reversed. Node provides only zlib's CRC-32. */
-const POLYNOMIAL = 0x82f63b78
-
-const CRC32C_TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
-  let crc = byte
-  for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? POLYNOMIAL : 0)
-  return crc
-})
-
-/**
- * Computes a CRC-32C.
- * @param before the CRC of the preceding bytes
- */
-export function crc32c(bytes: Uint8Array, before = 0): number {
-  let crc = ~before
-  // oxlint-disable-next-line typescript/prefer-for-of -- hot path: every byte of the logs at a start
-  for (let i = 0; i < bytes.length; i++)
-    crc = (CRC32C_TABLE[(crc ^ (bytes[i] ?? 0)) & 255] ?? 0) ^ (crc >>> 8)
-  return ~crc >>> 0
 }
 
 /**

@@ -2,7 +2,6 @@
  * The lifetime of a component. A scope owns timers, background tasks, cleanup actions and child
  * scopes, and ends all of them when it closes, so the component needs no `closed` flag of its own.
  */
-import { setMaxListeners } from 'node:events'
 import type { Millis } from '../../base/machine.ts'
 import { withTimeout, type ServiceClock } from '../../base/timers.ts'
 
@@ -45,8 +44,6 @@ export class Scope {
     this.clock = clock
     this.reportError = reportError
     this.taskTimeoutMs = taskTimeoutMs
-    // Every pending operation of the owner may listen, and Node warns about more than ten.
-    setMaxListeners(0, this.signal)
   }
 
   /** Aborts when this scope starts to close. */

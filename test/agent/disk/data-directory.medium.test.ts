@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { describeDataDirRemedy, openDataDirectory } from '../../../src/agent/disk/data-directory.ts'
 import { DISK_FAULTS } from '../../../src/agent/disk/disk-fault.ts'
 import { OperatorError } from '../../../src/agent/failure.ts'
-import { crc32c, readLog } from '../../../src/agent/disk/log-check.ts'
+import { computeLogChecksum, readLog } from '../../../src/agent/disk/log-check.ts'
 import { StateStore } from '../../../src/agent/disk/state-store.ts'
 import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
@@ -274,8 +274,8 @@ test('a database restored from an older backup is detected', async () => {
   })
 })
 
-test('crc32c matches the published test vector', () => {
-  expect(crc32c(Buffer.from('123456789'))).toBe(0xe3069283)
+test("a log's checksum is the masked CRC-32C of the published test vector, 0xe3069283", () => {
+  expect(computeLogChecksum(Buffer.from('123456789'))).toBe(0xc78ab0e5)
 })
 
 test('a log truncated at any position is still valid', async () => {

@@ -287,18 +287,14 @@ async function resolveSymlink(path: string): Promise<string> {
 
 /** Classifies a file by its first bytes. */
 async function classifyFile(path: string): Promise<'nothing' | 'recording' | 'other'> {
-  const file = await open(path, 'r').catch(() => undefined)
+  await using file = await open(path, 'r').catch(() => undefined)
   if (file === undefined) return 'nothing'
-  try {
-    if ((await file.stat()).isDirectory()) return 'other'
-    const { bytesRead, buffer } = await file.read(Buffer.alloc(MAGIC.length), 0, MAGIC.length, 0)
-    if (bytesRead === 0) return 'nothing'
-    const hasMagic = buffer.subarray(0, bytesRead).equals(MAGIC.subarray(0, bytesRead))
-    if (hasMagic) return 'recording'
-    return (await isAllZeros(file)) ? 'nothing' : 'other'
-  } finally {
-    await file.close()
-  }
+  if ((await file.stat()).isDirectory()) return 'other'
+  const { bytesRead, buffer } = await file.read(Buffer.alloc(MAGIC.length), 0, MAGIC.length, 0)
+  if (bytesRead === 0) return 'nothing'
+  const hasMagic = buffer.subarray(0, bytesRead).equals(MAGIC.subarray(0, bytesRead))
+  if (hasMagic) return 'recording'
+  return (await isAllZeros(file)) ? 'nothing' : 'other'
 }
 
 /** A power failure can leave a file with only zeros. */

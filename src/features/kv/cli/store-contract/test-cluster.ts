@@ -1,6 +1,5 @@
 /** The cluster on which an external store is tested, and the steps from which the rules are built. */
 import { randomUUID } from 'node:crypto'
-import { setMaxListeners } from 'node:events'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { assertDefined } from '../../../../base/assert.ts'
@@ -30,7 +29,6 @@ export async function withCluster<T>(
   const ports = await reservePortBlock()
   const stop = new AbortController()
   const { signal } = stop
-  setMaxListeners(0, signal)
   options.signal.addEventListener('abort', () => stop.abort())
   // The user's settings could point the agents at a real cluster.
   const env = Object.fromEntries(
