@@ -9,7 +9,7 @@
  */
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { request, type ClientRequest } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -47,18 +47,14 @@ function createValue(bytes: number): string {
 }
 
 async function importRows(cluster: VoterCluster, valueBytes: number): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), 'murmur-import-'))
-  try {
-    const file = join(folder, 'rows.csv')
-    const createLine = (_: unknown, i: number): string => `row${i},${createValue(valueBytes)}\n`
-    writeFileSync(file, Array.from({ length: IMPORTED_ROWS }, createLine).join(''))
-    const api = cluster.apiAddress('n1')
-    const command = cluster.spawnCli('kv', 'import', 'bench', file, '--no-header', '--api', api)
-    await once(command, 'exit')
-    if (command.exitCode !== 0) throw new Error(`the import ended with ${command.exitCode}`)
-  } finally {
-    rmSync(folder, { recursive: true })
-  }
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'murmur-import-'))
+  const file = join(folder.path, 'rows.csv')
+  const createLine = (_: unknown, i: number): string => `row${i},${createValue(valueBytes)}\n`
+  writeFileSync(file, Array.from({ length: IMPORTED_ROWS }, createLine).join(''))
+  const api = cluster.apiAddress('n1')
+  const command = cluster.spawnCli('kv', 'import', 'bench', file, '--no-header', '--api', api)
+  await once(command, 'exit')
+  if (command.exitCode !== 0) throw new Error(`the import ended with ${command.exitCode}`)
 }
 
 /**

@@ -3,7 +3,7 @@
  *
  *   node bench/serf.ts idle|crash|dead-host [FLAGS OF THE LAB, such as --n 10]
  */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as v from 'valibot'
@@ -56,18 +56,14 @@ async function measureIdleCost(system: System, encryptionFlags: readonly string[
 }
 
 async function compareIdleCosts(): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), 'murmur-serf-'))
-  try {
-    const keyring = join(folder, 'keyring')
-    writeFileSync(keyring, formatKeyLine(generateKey([])), { mode: 0o600 })
-    await Promise.all([
-      ...SYSTEMS.map((system) => measureIdleCost(system, [])),
-      measureIdleCost('murmur', ['--opt', `rest=--keyring ${keyring}`]),
-      measureIdleCost('serf', ['--opt', 'encrypt=1']),
-    ])
-  } finally {
-    rmSync(folder, { recursive: true })
-  }
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'murmur-serf-'))
+  const keyring = join(folder.path, 'keyring')
+  writeFileSync(keyring, formatKeyLine(generateKey([])), { mode: 0o600 })
+  await Promise.all([
+    ...SYSTEMS.map((system) => measureIdleCost(system, [])),
+    measureIdleCost('murmur', ['--opt', `rest=--keyring ${keyring}`]),
+    measureIdleCost('serf', ['--opt', 'encrypt=1']),
+  ])
 }
 
 async function measureDetection(system: System, flags: readonly string[]): Promise<void> {

@@ -1,6 +1,6 @@
 /** Runs situations on one build, on all cores. */
 import { fork, type ChildProcess } from 'node:child_process'
-import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempDisposableSync, readdirSync } from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
 import { basename, join, relative, resolve, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -20,23 +20,19 @@ export async function runOnBuild(
   requests: readonly RunRequest[],
   onResult: (request: RunRequest, result: RunResult) => void,
 ): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), 'murmur-compare-'))
-  try {
-    const script = join(folder, 'worker.mjs')
-    await bundleWorker(checkout, script)
-    const queue = requests.values()
-    const work = async (): Promise<void> => {
-      let worker: ChildProcess | undefined
-      for (const request of queue) {
-        if (worker?.connected !== true) worker = fork(script, { execArgv: [] })
-        onResult(request, await call(worker, request))
-      }
-      worker?.kill()
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'murmur-compare-'))
+  const script = join(folder.path, 'worker.mjs')
+  await bundleWorker(checkout, script)
+  const queue = requests.values()
+  const work = async (): Promise<void> => {
+    let worker: ChildProcess | undefined
+    for (const request of queue) {
+      if (worker?.connected !== true) worker = fork(script, { execArgv: [] })
+      onResult(request, await call(worker, request))
     }
-    await Promise.all(Array.from({ length: availableParallelism() }, work))
-  } finally {
-    rmSync(folder, { recursive: true, force: true })
+    worker?.kill()
   }
+  await Promise.all(Array.from({ length: availableParallelism() }, work))
 }
 
 /** Bundles this checkout's measuring code with the product and the simulator of another one. */

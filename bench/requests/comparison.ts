@@ -1,7 +1,7 @@
 /** Runs the load generator against a set of servers. */
 import { execFile } from 'node:child_process'
 import { randomInt } from 'node:crypto'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempDisposableSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -52,12 +52,8 @@ export function describeServers(
 export async function withClient<T>(
   work: (client: string, folder: string) => Promise<T>,
 ): Promise<T> {
-  const folder = mkdtempSync(join(tmpdir(), 'murmur-requests-'))
-  try {
-    return await work(buildGoClient(folder), folder)
-  } finally {
-    rmSync(folder, { recursive: true })
-  }
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'murmur-requests-'))
+  return await work(buildGoClient(folder.path), folder.path)
 }
 
 export async function runLoad(client: string, workload: Workload, servers: Servers): Promise<Load> {

@@ -1,6 +1,6 @@
 /** Prints the book to PDF with a local Chromium, as one HTML document with print styles. */
 import type { Browser } from 'playwright-core'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempDisposableSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { findOnPath } from '../mdbook.ts'
@@ -38,28 +38,24 @@ export async function launchChromium(): Promise<Browser | null> {
  */
 export async function createPdf(book: Book, built: string, browser: Browser): Promise<Buffer> {
   // Not in /tmp, because Ubuntu's Chromium is a snap with a private /tmp.
-  const folder = mkdtempSync(join(built, 'print-'))
-  try {
-    for (const [file, text] of book.figures) writeFileSync(join(folder, file), text)
-    const fonts = readdirSync(join(built, 'fonts')).find((name) => name.endsWith('.css')) ?? ''
-    const html = renderSingleDocument(book, pathToFileURL(join(built, 'fonts', fonts)).href)
-    const page = await browser.newPage()
-    let pages = new Map<string, number>()
-    for (let prints = 0; prints < MAX_PRINT_PASSES; prints++) {
-      const text = addPageNumbers(html, pages)
-      writeFileSync(join(folder, 'book.html'), text)
-      await page.goto(pathToFileURL(join(folder, 'book.html')).href, { timeout: 0 })
-      await page.evaluate('document.fonts.ready')
-      const marks = { outline: prints > 0, tagged: prints > 0 }
-      const bytes = await page.pdf({ preferCSSPageSize: true, printBackground: true, ...marks })
-      pages = readLinkDestinations(bytes)
-      if (pages.size === 0) throw new Error('This browser does not say where links of a PDF lead.')
-      if (addPageNumbers(html, pages) === text) return bytes
-    }
-    throw new Error(`The pages of the PDF still move after ${MAX_PRINT_PASSES} prints.`)
-  } finally {
-    rmSync(folder, { recursive: true })
+  using folder = mkdtempDisposableSync(join(built, 'print-'))
+  for (const [file, text] of book.figures) writeFileSync(join(folder.path, file), text)
+  const fonts = readdirSync(join(built, 'fonts')).find((name) => name.endsWith('.css')) ?? ''
+  const html = renderSingleDocument(book, pathToFileURL(join(built, 'fonts', fonts)).href)
+  const page = await browser.newPage()
+  let pages = new Map<string, number>()
+  for (let prints = 0; prints < MAX_PRINT_PASSES; prints++) {
+    const text = addPageNumbers(html, pages)
+    writeFileSync(join(folder.path, 'book.html'), text)
+    await page.goto(pathToFileURL(join(folder.path, 'book.html')).href, { timeout: 0 })
+    await page.evaluate('document.fonts.ready')
+    const marks = { outline: prints > 0, tagged: prints > 0 }
+    const bytes = await page.pdf({ preferCSSPageSize: true, printBackground: true, ...marks })
+    pages = readLinkDestinations(bytes)
+    if (pages.size === 0) throw new Error('This browser does not say where links of a PDF lead.')
+    if (addPageNumbers(html, pages) === text) return bytes
   }
+  throw new Error(`The pages of the PDF still move after ${MAX_PRINT_PASSES} prints.`)
 }
 
 /** @param fonts the URL of the font style sheet */

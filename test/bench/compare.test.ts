@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, test } from '@jest/globals'
@@ -118,19 +118,15 @@ describe('the measures of a comparison of builds', () => {
   })
 
   test('a cached result is returned only for the same scenario and seed', () => {
-    const folder = mkdtempSync(join(tmpdir(), 'compare-cache-'))
-    try {
-      const situations = listGossipSituations()
-      const situation = at(situations, 0)
-      const measures = { updateMedianMs: 3, updateLastMs: null }
-      new ResultCache(folder).set({ situation, seed: 1 }, measures)
-      const cache = new ResultCache(folder)
-      const renamed = { ...situation, title: 'renamed', seedCount: 99 }
-      expect(cache.get({ situation: renamed, seed: 1 })).toEqual(measures)
-      expect(cache.get({ situation, seed: 2 })).toBeUndefined()
-      expect(cache.get({ situation: at(situations, 1), seed: 1 })).toBeUndefined()
-    } finally {
-      rmSync(folder, { recursive: true })
-    }
+    using folder = mkdtempDisposableSync(join(tmpdir(), 'compare-cache-'))
+    const situations = listGossipSituations()
+    const situation = at(situations, 0)
+    const measures = { updateMedianMs: 3, updateLastMs: null }
+    new ResultCache(folder.path).set({ situation, seed: 1 }, measures)
+    const cache = new ResultCache(folder.path)
+    const renamed = { ...situation, title: 'renamed', seedCount: 99 }
+    expect(cache.get({ situation: renamed, seed: 1 })).toEqual(measures)
+    expect(cache.get({ situation, seed: 2 })).toBeUndefined()
+    expect(cache.get({ situation: at(situations, 1), seed: 1 })).toBeUndefined()
   })
 })

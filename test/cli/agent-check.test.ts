@@ -1,6 +1,6 @@
 /** `murmur agent --check` prints what the agent would do, without starting it. */
 import { expect, test } from '@jest/globals'
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { configurationOf } from '../../src/agent/configuration/configuration.ts'
@@ -92,18 +92,18 @@ test('agent --check notes that the address may differ if --bind is not set', asy
 })
 
 test('agent --check warns that a node that left the ring cannot rejoin with its data directory', async () => {
-  const dataDir = mkdtempSync(join(tmpdir(), 'murmur-check-'))
+  using dataDir = mkdtempDisposableSync(join(tmpdir(), 'murmur-check-'))
   const listNotes = async (): Promise<string[]> =>
     (
-      await formatAgentCheck(configurationOf({ bind: '127.0.0.1:7000', dataDir }), [], resolver)
+      await formatAgentCheck(
+        configurationOf({ bind: '127.0.0.1:7000', dataDir: dataDir.path }),
+        [],
+        resolver,
+      )
     ).filter((line) => line.startsWith('Note:'))
-  try {
-    expect(await listNotes()).toEqual([])
-    await writeLeftMarker(dataDir)
-    expect(await listNotes()).toEqual([expect.stringMatching(/left the ring.*empty directory/)])
-  } finally {
-    rmSync(dataDir, { recursive: true })
-  }
+  expect(await listNotes()).toEqual([])
+  await writeLeftMarker(dataDir.path)
+  expect(await listNotes()).toEqual([expect.stringMatching(/left the ring.*empty directory/)])
 })
 
 test('agent --check lists each service on one line', async () => {
@@ -135,22 +135,23 @@ test.each([
 ])(
   'with the join token of a ring that stores rows and %j, the store is %s',
   async (more, store) => {
-    const dataDir = mkdtempSync(join(tmpdir(), 'murmur-check-'))
-    const tokensFile = join(dataDir, 'tokens')
+    using dataDir = mkdtempDisposableSync(join(tmpdir(), 'murmur-check-'))
+    const tokensFile = join(dataDir.path, 'tokens')
     writeFileSync(tokensFile, '')
     const token = { cluster: 'c', seeds: [], key: generateKey([]), ring: 'ab', kv: true }
-    const settings = { bind: '127.0.0.1:7000', join: encodeJoinToken(token), dataDir, tokensFile }
-    try {
-      const lines = await formatAgentCheck(configurationOf({ ...settings, ...more }), [], resolver)
-      expect(lines).toEqual(
-        expect.arrayContaining([
-          `  authentication  API tokens in ${tokensFile}`,
-          `  encryption      require, keys in ${join(dataDir, 'keyring')}`,
-          expect.stringContaining(`  store           ${store}`),
-        ]),
-      )
-    } finally {
-      rmSync(dataDir, { recursive: true })
+    const settings = {
+      bind: '127.0.0.1:7000',
+      join: encodeJoinToken(token),
+      dataDir: dataDir.path,
+      tokensFile,
     }
+    const lines = await formatAgentCheck(configurationOf({ ...settings, ...more }), [], resolver)
+    expect(lines).toEqual(
+      expect.arrayContaining([
+        `  authentication  API tokens in ${tokensFile}`,
+        `  encryption      require, keys in ${join(dataDir.path, 'keyring')}`,
+        expect.stringContaining(`  store           ${store}`),
+      ]),
+    )
   },
 )

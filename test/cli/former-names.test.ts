@@ -1,6 +1,6 @@
 /** A former name of a setting or flag fails on every way in, and the error has the present name. */
 import { describe, expect, test } from '@jest/globals'
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { mkdtempDisposableSync, readdirSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { toConfiguration } from '../../src/agent/configuration/configuration.ts'
@@ -37,12 +37,8 @@ async function runForUsageError(...args: string[]): Promise<string> {
 }
 
 async function withFolder(use: (dir: string) => unknown): Promise<void> {
-  const dir = mkdtempSync(join(tmpdir(), 'murmur-former-'))
-  try {
-    await use(dir)
-  } finally {
-    rmSync(dir, { recursive: true })
-  }
+  using dir = mkdtempDisposableSync(join(tmpdir(), 'murmur-former-'))
+  await use(dir.path)
 }
 
 test('no former name is a setting, and each present one is', () => {

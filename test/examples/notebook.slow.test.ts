@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -17,18 +17,14 @@ testWithPython(
   'growth.py prints a row per protocol and size, and plots if matplotlib is installed',
   async () => {
     await ensureBuilt()
-    const folder = mkdtempSync(join(tmpdir(), 'murmur-notebook-'))
-    try {
-      const murmur = `'${process.execPath}' '${root}dist/murmur.js'`
-      const size = ['--nodes', '4,8', '--seeds', '1-2', '--murmur', murmur]
-      const args = [join(root, 'examples/notebook/growth.py'), ...size]
-      const { stdout, stderr } = spawnSync('python3', args, { cwd: folder, encoding: 'utf8' })
-      const rows = stdout.match(/^(murmur|swim|lifeguard) +[48] +\d+\.\d\d s +\d+\.\d\d s$/gm)
-      expect({ rows: rows?.length, stderr }).toMatchObject({ rows: 6 })
-      const hasPlots = spawnSync('python3', ['-c', 'import matplotlib']).status === 0
-      expect(existsSync(join(folder, 'growth-4,8-seeds-1-2/growth.png'))).toBe(hasPlots)
-    } finally {
-      rmSync(folder, { recursive: true })
-    }
+    using folder = mkdtempDisposableSync(join(tmpdir(), 'murmur-notebook-'))
+    const murmur = `'${process.execPath}' '${root}dist/murmur.js'`
+    const size = ['--nodes', '4,8', '--seeds', '1-2', '--murmur', murmur]
+    const args = [join(root, 'examples/notebook/growth.py'), ...size]
+    const { stdout, stderr } = spawnSync('python3', args, { cwd: folder.path, encoding: 'utf8' })
+    const rows = stdout.match(/^(murmur|swim|lifeguard) +[48] +\d+\.\d\d s +\d+\.\d\d s$/gm)
+    expect({ rows: rows?.length, stderr }).toMatchObject({ rows: 6 })
+    const hasPlots = spawnSync('python3', ['-c', 'import matplotlib']).status === 0
+    expect(existsSync(join(folder.path, 'growth-4,8-seeds-1-2/growth.png'))).toBe(hasPlots)
   },
 )

@@ -4,7 +4,14 @@
  * not build it concurrently.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempDisposableSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { findDifference, NPM_CI, readLockPackages } from '../../scripts/install.ts'
@@ -23,15 +30,11 @@ export function buildCommit(commit: string): string {
   if (!existsSync(folder)) {
     mkdirSync(CACHE, { recursive: true })
     // Only a complete build gets the final name, because another run may look for it meanwhile.
-    const staging = mkdtempSync(`${folder}-`)
-    try {
-      extractSources(commit, staging)
-      provideDependencies(staging)
-      execFileSync('npm', ['run', 'build'], { cwd: staging, stdio: 'pipe' })
-      if (!existsSync(folder)) renameSync(staging, folder)
-    } finally {
-      rmSync(staging, { recursive: true, force: true })
-    }
+    using staging = mkdtempDisposableSync(`${folder}-`)
+    extractSources(commit, staging.path)
+    provideDependencies(staging.path)
+    execFileSync('npm', ['run', 'build'], { cwd: staging.path, stdio: 'pipe' })
+    if (!existsSync(folder)) renameSync(staging.path, folder)
   }
   return join(folder, 'dist/murmur.js')
 }

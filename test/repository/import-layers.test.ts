@@ -3,7 +3,7 @@
  * each layering rule detects a violation.
  */
 import { expect, test } from '@jest/globals'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { findLayerViolations, collectImports, findDuplicateTypeNames } from './import-layers.ts'
@@ -122,21 +122,17 @@ test('every import stays within its layer or points to a lower one', () => {
 })
 
 test('every rule detects its planted violation and nothing else', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'murmur-layers-'))
-  try {
-    writeFixtureProject(folder)
-    const violations = findLayerViolations(collectImports(folder)).map((violation) =>
-      violation.replace(/ -> .*/, ''),
-    )
-    const expected = planted.flatMap(([file, , rules]) => rules.map((rule) => `${rule}: ${file}`))
-    expect(violations.sort()).toEqual(expected.sort())
-    const filesWithTypeX = leaves
-      .map(([file]) => file)
-      .filter((file) => /^(src|simulations)/.test(file))
-    expect(findDuplicateTypeNames(folder)).toEqual([`X: ${filesWithTypeX.sort().join(', ')}`])
-  } finally {
-    rmSync(folder, { recursive: true })
-  }
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'murmur-layers-'))
+  writeFixtureProject(folder.path)
+  const violations = findLayerViolations(collectImports(folder.path)).map((violation) =>
+    violation.replace(/ -> .*/, ''),
+  )
+  const expected = planted.flatMap(([file, , rules]) => rules.map((rule) => `${rule}: ${file}`))
+  expect(violations.sort()).toEqual(expected.sort())
+  const filesWithTypeX = leaves
+    .map(([file]) => file)
+    .filter((file) => /^(src|simulations)/.test(file))
+  expect(findDuplicateTypeNames(folder.path)).toEqual([`X: ${filesWithTypeX.sort().join(', ')}`])
 })
 
 test('no two files export a type with the same name', () => {

@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtempDisposable } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.ts'
@@ -38,17 +38,13 @@ async function runWriterAndKill(directory: string, count: number): Promise<numbe
 }
 
 test('a data directory opens after kill -9 with all acknowledged writes', async () => {
-  const directory = await mkdtemp(join(tmpdir(), 'murmur-kill-'))
-  try {
-    for (const count of [1, 2, 8, 25, 60, 140]) {
-      const acknowledged = await runWriterAndKill(directory, count)
-      expect(acknowledged).toBeGreaterThan(0)
-      const { restored, database } = await openDataDirectory(directory, 'blue')
-      await database.close()
-      expect(restored?.hostId).toBe(HOST_ID)
-      expect(restored?.generation).toBeGreaterThanOrEqual(acknowledged)
-    }
-  } finally {
-    await rm(directory, { recursive: true, force: true })
+  await using directory = await mkdtempDisposable(join(tmpdir(), 'murmur-kill-'))
+  for (const count of [1, 2, 8, 25, 60, 140]) {
+    const acknowledged = await runWriterAndKill(directory.path, count)
+    expect(acknowledged).toBeGreaterThan(0)
+    const { restored, database } = await openDataDirectory(directory.path, 'blue')
+    await database.close()
+    expect(restored?.hostId).toBe(HOST_ID)
+    expect(restored?.generation).toBeGreaterThanOrEqual(acknowledged)
   }
 })

@@ -1,7 +1,7 @@
 /** Tests the check of logs that are longer than one preallocation, but not a multiple of it. */
 import { expect, test } from '@jest/globals'
 import { ClassicLevel } from 'classic-level'
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempDisposableSync, readdirSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
@@ -18,16 +18,12 @@ const BATCH_BYTES = 20_000
 
 /** Returns a log with one batch for each value size. */
 async function createLog(...sizes: number[]): Promise<Buffer> {
-  const directory = mkdtempSync(join(tmpdir(), 'murmur-large-log-'))
-  try {
-    const level = new ClassicLevel(directory, { writeBufferSize: 2 * PREALLOCATED_LOG_BYTES })
-    for (const size of sizes) await level.put('key', 'x'.repeat(size))
-    await level.close()
-    const name = readdirSync(directory).find((each) => /^\d+\.log$/.test(each))
-    return readFileSync(join(directory, assertDefined(name, 'a log')))
-  } finally {
-    rmSync(directory, { recursive: true })
-  }
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'murmur-large-log-'))
+  const level = new ClassicLevel(directory.path, { writeBufferSize: 2 * PREALLOCATED_LOG_BYTES })
+  for (const size of sizes) await level.put('key', 'x'.repeat(size))
+  await level.close()
+  const name = readdirSync(directory.path).find((each) => /^\d+\.log$/.test(each))
+  return readFileSync(join(directory.path, assertDefined(name, 'a log')))
 }
 
 function zeroSectorAt(log: Buffer, offset: number): Buffer {

@@ -1,7 +1,7 @@
 /** Ephemeral instances whose first one exits too early, in a network namespace with free default ports. */
 import { beforeAll, expect, test } from '@jest/globals'
 import { execFile } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
@@ -61,17 +61,13 @@ testIfIsolated.each([
 ])(
   'if the first instance is killed before the second has reached it, $outcome',
   async ({ steps }) => {
-    const base = mkdtempSync(join(tmpdir(), 'murmur-inherited-'))
-    try {
-      writeFileSync(join(base, 'web.mjs'), createProgram(steps))
-      const args = [...ISOLATE, process.execPath, 'web.mjs', resolve('dist/index.js')]
-      const options = { cwd: base, env: { ...process.env, HOME: base }, timeout: 100_000 }
-      const { stdout } = await promisify(execFile)('unshare', args, options)
-      const { members, hostIds } = JSON.parse(stdout) as Record<string, string[]>
-      expect(members?.toSorted()).toEqual(hostIds?.toSorted())
-    } finally {
-      rmSync(base, { recursive: true })
-    }
+    using base = mkdtempDisposableSync(join(tmpdir(), 'murmur-inherited-'))
+    writeFileSync(join(base.path, 'web.mjs'), createProgram(steps))
+    const args = [...ISOLATE, process.execPath, 'web.mjs', resolve('dist/index.js')]
+    const options = { cwd: base.path, env: { ...process.env, HOME: base.path }, timeout: 100_000 }
+    const { stdout } = await promisify(execFile)('unshare', args, options)
+    const { members, hostIds } = JSON.parse(stdout) as Record<string, string[]>
+    expect(members?.toSorted()).toEqual(hostIds?.toSorted())
   },
   110_000,
 )

@@ -1,7 +1,7 @@
 /** Agents without a home that share no directory, in a network namespace with a free default port. */
 import { beforeAll, expect, test } from '@jest/globals'
 import { execFile } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
@@ -31,26 +31,22 @@ beforeAll(ensureBuilt)
 testIfIsolated.each(['cluster', 'package'])(
   'with a temporary directory each, only a second agent of one %s is refused',
   async (named) => {
-    const base = mkdtempSync(join(tmpdir(), 'murmur-homeless-'))
-    try {
-      const agents = ['shop', 'shop', 'blog'].map((name, i) => {
-        const directory = join(base, String(i))
-        mkdirSync(directory)
-        if (named === 'cluster') return { directory, cluster: name }
-        writeFileSync(join(directory, 'package.json'), JSON.stringify({ name }))
-        return { directory }
-      })
-      const node = [process.execPath, '--input-type=module', '--eval', PROGRAM]
-      const args = [...ISOLATE, ...node, resolve('dist/index.js'), JSON.stringify(agents)]
-      const env = { ...process.env, HOME: '/dev/null' }
-      const { stdout } = await promisify(execFile)('unshare', args, { cwd: base, env })
-      expect(JSON.parse(stdout)).toEqual({
-        outcomes: ['started', 'application.unclear', 'started'],
-        // As in the last release, whose agents must find this mark.
-        markBytes: 108,
-      })
-    } finally {
-      rmSync(base, { recursive: true })
-    }
+    using base = mkdtempDisposableSync(join(tmpdir(), 'murmur-homeless-'))
+    const agents = ['shop', 'shop', 'blog'].map((name, i) => {
+      const directory = join(base.path, String(i))
+      mkdirSync(directory)
+      if (named === 'cluster') return { directory, cluster: name }
+      writeFileSync(join(directory, 'package.json'), JSON.stringify({ name }))
+      return { directory }
+    })
+    const node = [process.execPath, '--input-type=module', '--eval', PROGRAM]
+    const args = [...ISOLATE, ...node, resolve('dist/index.js'), JSON.stringify(agents)]
+    const env = { ...process.env, HOME: '/dev/null' }
+    const { stdout } = await promisify(execFile)('unshare', args, { cwd: base.path, env })
+    expect(JSON.parse(stdout)).toEqual({
+      outcomes: ['started', 'application.unclear', 'started'],
+      // As in the last release, whose agents must find this mark.
+      markBytes: 108,
+    })
   },
 )

@@ -3,7 +3,14 @@
  * files, memory limits and self-contained reports.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdtempDisposableSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -362,33 +369,29 @@ describe('a scenario file', () => {
 })
 
 test('reports and figures are self-contained and include their command', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'murmur-report-'))
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'murmur-report-'))
   const context = new FakeContext()
-  context.cwd = folder
+  context.cwd = folder.path
   const files = ['--report', 'r.html', '--figure', 'f.svg']
   const commandLine = ['simulate', 'small', '--nodes', '3', '--compare', 'swim', ...files]
-  try {
-    expect(await runCli(commandLine, context)).toBe(0)
-    const page = readFileSync(join(folder, 'r.html'), 'utf8')
-    const figure = readFileSync(join(folder, 'f.svg'), 'utf8')
-    for (const text of [page, figure]) {
-      expect(text).toContain('murmur simulate small --nodes 3 --seed 1 --compare swim')
-      expect(text).not.toMatch(/(src|href)="?(https?:)?\/\//)
-    }
-    expect(page.match(/<svg /g)?.length).toBeGreaterThanOrEqual(4)
-    expect(page).toContain('download="crash-detection-time.csv" href="data:text/csv')
-    // The animation has a time for both nodes that detect the crash, and its script parses.
-    const [, animation = ''] = /<script type="application\/json">(.*?)<\/script>/.exec(page) ?? []
-    const detected = { time: expect.any(Number) }
-    expect(v.parse(v.array(v.unknown()), JSON.parse(animation))[0]).toMatchObject([
-      { title: 'murmur', nodes: [{ name: 'n3', time: null }, detected, detected] },
-      { title: 'swim', nodes: [{ name: 'n3', time: null }, detected, detected] },
-    ])
-    expect(() => new Script(/<script>(.*)<\/script>/s.exec(page)?.[1] ?? '(')).not.toThrow()
-    expect(figure).toMatch(/^<svg xmlns="http:\/\/www.w3.org\/2000\/svg"/)
-  } finally {
-    rmSync(folder, { recursive: true })
+  expect(await runCli(commandLine, context)).toBe(0)
+  const page = readFileSync(join(folder.path, 'r.html'), 'utf8')
+  const figure = readFileSync(join(folder.path, 'f.svg'), 'utf8')
+  for (const text of [page, figure]) {
+    expect(text).toContain('murmur simulate small --nodes 3 --seed 1 --compare swim')
+    expect(text).not.toMatch(/(src|href)="?(https?:)?\/\//)
   }
+  expect(page.match(/<svg /g)?.length).toBeGreaterThanOrEqual(4)
+  expect(page).toContain('download="crash-detection-time.csv" href="data:text/csv')
+  // The animation has a time for both nodes that detect the crash, and its script parses.
+  const [, animation = ''] = /<script type="application\/json">(.*?)<\/script>/.exec(page) ?? []
+  const detected = { time: expect.any(Number) }
+  expect(v.parse(v.array(v.unknown()), JSON.parse(animation))[0]).toMatchObject([
+    { title: 'murmur', nodes: [{ name: 'n3', time: null }, detected, detected] },
+    { title: 'swim', nodes: [{ name: 'n3', time: null }, detected, detected] },
+  ])
+  expect(() => new Script(/<script>(.*)<\/script>/s.exec(page)?.[1] ?? '(')).not.toThrow()
+  expect(figure).toMatch(/^<svg xmlns="http:\/\/www.w3.org\/2000\/svg"/)
 })
 
 test('every scenario has a section and a figure in docs/simulations.md', () => {

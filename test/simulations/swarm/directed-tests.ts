@@ -1,6 +1,6 @@
 /** Runs single portable tests against changed source, in a Jest process of their own. */
 import { spawn } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { text as readText } from 'node:stream/consumers'
@@ -29,11 +29,11 @@ export async function runDirectedTests(
   tests: readonly DirectedTest[],
   sources: ReadonlyMap<string, string>,
 ): Promise<TestResults> {
-  const folder = mkdtempSync(join(tmpdir(), 'murmur-directed-'))
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'murmur-directed-'))
   const env = {
     ...process.env,
-    TESTS_SOURCE_OVERRIDES: join(folder, 'sources.json'),
-    TESTS_CALL_LOG: join(folder, 'calls.txt'),
+    TESTS_SOURCE_OVERRIDES: join(folder.path, 'sources.json'),
+    TESTS_CALL_LOG: join(folder.path, 'calls.txt'),
   }
   const overrides = [...sources].map(([path, text]) => [resolve('src', path), text])
   writeFileSync(env.TESTS_SOURCE_OVERRIDES, JSON.stringify(Object.fromEntries(overrides)))
@@ -41,20 +41,16 @@ export async function runDirectedTests(
   const titles = tests.map(([, title]) => title.replace(/[^\w ]/g, '\\$&')).join('|')
   const paths = new Set(tests.map(([path]) => join('test', path)))
   const args = ['--runInBand', '--json', '--testNamePattern', titles, '--runTestsByPath', ...paths]
-  try {
-    const jest = spawn(process.execPath, ['node_modules/jest/bin/jest.js', ...args], { env })
-    const [out, err] = await Promise.all([readText(jest.stdout), readText(jest.stderr)])
-    if (out === '') throw new Error(err)
-    const { testResults } = v.parse(JestReportSchema, JSON.parse(out))
-    const all = testResults.flatMap(({ assertionResults }) => assertionResults)
-    const listTitles = (wanted: string): string[] =>
-      all.filter(({ status }) => status === wanted).map(({ fullName }) => fullName)
-    const lines = readFileSync(env.TESTS_CALL_LOG, 'utf8').split('\n')
-    const calls = lines.map((line) => line.split('\t'))
-    return { passed: listTitles('passed'), failed: listTitles('failed'), calls }
-  } finally {
-    rmSync(folder, { recursive: true })
-  }
+  const jest = spawn(process.execPath, ['node_modules/jest/bin/jest.js', ...args], { env })
+  const [out, err] = await Promise.all([readText(jest.stdout), readText(jest.stderr)])
+  if (out === '') throw new Error(err)
+  const { testResults } = v.parse(JestReportSchema, JSON.parse(out))
+  const all = testResults.flatMap(({ assertionResults }) => assertionResults)
+  const listTitles = (wanted: string): string[] =>
+    all.filter(({ status }) => status === wanted).map(({ fullName }) => fullName)
+  const lines = readFileSync(env.TESTS_CALL_LOG, 'utf8').split('\n')
+  const calls = lines.map((line) => line.split('\t'))
+  return { passed: listTitles('passed'), failed: listTitles('failed'), calls }
 }
 
 /**
