@@ -198,7 +198,7 @@ describe('the package', () => {
     expect(modules.filter((path) => !/^dist\/(client|base)\//.test(path))).toEqual([])
   })
 
-  test('includes every file that its pages link to, and no source maps', () => {
+  test('includes every file that its pages link to, and no source maps or tests', () => {
     const pages = files.filter((path) => path.endsWith('.md'))
     const brokenLinks = pages.flatMap((page) =>
       [...read(join(installed, page)).matchAll(/\]\(([^)#\s]+)[^)]*\)/g)]
@@ -212,7 +212,9 @@ describe('the package', () => {
     )
     expect(pages).toContain('README.md')
     expect(brokenLinks).toEqual([])
-    expect(files.filter((path) => /\.map$|^dist\/\.|^test\//.test(path))).toEqual([])
+    expect(
+      files.filter((path) => /\.map$|^dist\/\.|^test\/|_test\.go$|testdata/.test(path)),
+    ).toEqual([])
   })
 
   test('lists the licence of every bundled package', () => {

@@ -2,9 +2,11 @@
  * Packs the current build, and uses it beside only the declared dependencies.
  * `package.release.test.ts` installs the package as a user does, and tests it in full.
  */
-import { afterAll, expect, test } from '@jest/globals'
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { execFileSync, spawn } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, globSync } from 'node:fs'
+import { isBuiltin } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { SUBPATHS } from '../examples/entry-points.ts'
@@ -30,9 +32,31 @@ function installPackedBuild(): void {
   copyRuntimeDependencies(project)
 }
 
-test('the packed package has its command and entry points, and its agent with a store grants a lock', async () => {
+beforeAll(async () => {
   await ensureBuilt()
   installPackedBuild()
+})
+
+test('every packed module imports only packed files and declared packages', () => {
+  const manifest = JSON.parse(readFileSync('package.json', 'utf8')) as Record<string, object>
+  const declared = Object.keys({ ...manifest['dependencies'], ...manifest['peerDependencies'] })
+  const modules = globSync('dist/**/*.js', { cwd: installed, exclude: ['dist/chunks/**'] })
+  const missing = modules.flatMap((path) => {
+    const isMissing = (name: string): boolean =>
+      name.startsWith('.')
+        ? !existsSync(join(installed, path, '..', name))
+        : !isBuiltin(name) && !declared.some((each) => `${name}/`.startsWith(`${each}/`))
+    return [
+      ...readFileSync(join(installed, path), 'utf8').matchAll(/^import .* from ['"](.*)['"];$/gm),
+    ]
+      .filter(([, name = '']) => isMissing(name))
+      .map(([, name]) => `${path}: ${name}`)
+  })
+  expect(modules).toContain('dist/index.js')
+  expect(missing).toEqual([])
+})
+
+test('the packed package has its command and entry points, and its agent with a store grants a lock', async () => {
   // The socket.io adapter needs an optional peer.
   const imports = SUBPATHS.filter((subpath) => subpath !== './socket.io').map(
     (subpath) => `import 'murmuration-cluster${subpath.slice(1)}'`,
