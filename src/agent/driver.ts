@@ -83,6 +83,10 @@ export class Driver<Command, Event> {
     clearTimeout(this.timer)
   }
 
+  [Symbol.dispose](): void {
+    this.stop()
+  }
+
   private perform(effects: readonly Effect<Event>[]): void {
     if (this.isPerforming) {
       this.deferredEffects.push(effects)

@@ -112,7 +112,9 @@ export async function startAgent(
       requested,
       (configuration, observeSeries) =>
         runStartupSteps(entries, configuration, options, observeSeries),
-      identity ? { identity, isDiscovered: isDiscovered(requested), warn } : undefined,
+      identity
+        ? { identity, isDiscovered: isDiscovered(requested), warn, signal: options.signal }
+        : undefined,
     )
   } catch (error) {
     throw renderErrorForOrigins(requested.origins, error)
@@ -205,7 +207,7 @@ class AgentStartup {
     // The claim outlasts the ports, so that a successor gets those that the ring's members contact.
     if (initial.new && initial.ephemeral && usesDefaultBind(initial)) {
       const warn = isEmbedded(initial) ? createProgramWarning(initial, options) : undefined
-      scopes.files.defer(await new PredecessorWait(initial, warn).claimCluster())
+      scopes.files.defer(await new PredecessorWait(initial, warn, options.signal).claimCluster())
     }
     const features = await LoadedFeatures.load(entries, initial)
     const security = features.enabled.find((feature) => feature.security)?.security
@@ -288,6 +290,8 @@ class AgentStartup {
       isTokenSelfAddressed: isSelfAddressed(bootstrap?.joinToken, [address, internalAddress]),
     })
     await agent.openFeatures()
+    // The last moment at which the node has neither joined nor voted.
+    options.signal?.throwIfAborted()
     host.resolve(agent)
     if (localPeers !== undefined) {
       const registerRing = (): void => {

@@ -98,9 +98,13 @@ export class AgentRequests {
   }
 
   /** Calls the first configured agent, without failover. */
-  async callFirst<R extends Route>(route: R, input: RouteInput<R>): Promise<RouteResponse<R>> {
+  async callFirst<R extends Route>(
+    route: R,
+    input: RouteInput<R>,
+    { signal }: Pick<AgentCallOptions, 'signal'> = {},
+  ): Promise<RouteResponse<R>> {
     const { path, ...options } = this.buildRequest(route, input)
-    const { response } = await this.agents.requestFirst(path, () => options)
+    const { response } = await this.agents.requestFirst(path, () => ({ ...options, signal }))
     return assertResponse(
       getResponseSchema(route, response.status),
       await readJsonBody(response),

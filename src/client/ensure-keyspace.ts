@@ -13,19 +13,20 @@ export async function ensureKeyspace(
   requests: AgentRequests,
   body: CreateRequest,
   waitMs: number,
+  signal?: AbortSignal,
 ): Promise<void> {
   const deadline = performance.now() + waitMs
   /** The outcome of the last request. */
   let outcome: { readonly waitsFor?: string | undefined } | ClientError | undefined
   for (;;) {
     // Checked before a refusal is thrown, because another instance may have been faster.
-    const { keyspaces, pendingDrops } = await requests.callAny('GET /v1/cluster', {})
+    const { keyspaces, pendingDrops } = await requests.callAny('GET /v1/cluster', {}, { signal })
     const drop = pendingDrops?.find(({ keyspace }) => keyspace === body.keyspace)
     if (drop !== undefined) {
       if (!(performance.now() < deadline)) throw createDroppingError(body, drop.id)
       // The drop has refused an earlier request, or undoes it.
       outcome = undefined
-      await abortableSleep(POLL_INTERVAL_MS, undefined)
+      await abortableSleep(POLL_INTERVAL_MS, signal)
       continue
     }
     if (keyspaces.some(({ name }) => name === body.keyspace)) return
@@ -33,8 +34,8 @@ export async function ensureKeyspace(
     if (outcome !== undefined && !(performance.now() < deadline))
       throw outcome instanceof ClientError ? outcome : createLateError(body, outcome.waitsFor)
     if (outcome === undefined || outcome instanceof ClientError)
-      outcome = await requestCreation(requests, body)
-    await abortableSleep(POLL_INTERVAL_MS, undefined)
+      outcome = await requestCreation(requests, body, signal)
+    await abortableSleep(POLL_INTERVAL_MS, signal)
   }
 }
 
@@ -46,9 +47,13 @@ function createDroppingError({ keyspace }: CreateRequest, id: string): ClientErr
   })
 }
 
-async function requestCreation(requests: AgentRequests, body: CreateRequest) {
+async function requestCreation(
+  requests: AgentRequests,
+  body: CreateRequest,
+  signal: AbortSignal | undefined,
+) {
   try {
-    const response = await requests.callAny('POST /v1/changes', { body })
+    const response = await requests.callAny('POST /v1/changes', { body }, { signal })
     const waitsFor = 'waitsFor' in response ? response.waitsFor : undefined
     return { waitsFor: typeof waitsFor === 'string' ? waitsFor : undefined }
   } catch (error) {

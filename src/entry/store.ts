@@ -9,5 +9,11 @@ export { ReplicatedStore } from '../store/replicated-store.ts'
 export type { ReplicatedStoreOptions } from '../store/replicated-store.ts'
 export { NoQuorumError } from '../store/coordinator.ts'
 export type { RowStorage, StoreRow, StoreTransport, TokenInterval } from '../store/row-storage.ts'
-export type { OwnRange, OwnRanges, StoreKeyspace, KeyReplica } from '../store/store-keyspace.ts'
+export type {
+  OwnRange,
+  OwnRanges,
+  StoreCallOptions,
+  StoreKeyspace,
+  KeyReplica,
+} from '../store/store-keyspace.ts'
 export { computeKeyToken as tokenOf } from '../store/token-intervals.ts'

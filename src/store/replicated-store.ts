@@ -5,8 +5,9 @@ import { runChecksIfAsked } from './builder-checks.ts'
 import { FollowedAgent } from './followed-agent.ts'
 import type { RowStorage, StoreTransport } from './row-storage.ts'
 import { systemRuntime } from './runtime.ts'
-import type { OwnRanges, StoreKeyspace, KeyReplica } from './store-keyspace.ts'
+import type { OwnRanges, StoreCallOptions, StoreKeyspace, KeyReplica } from './store-keyspace.ts'
 import { StoreNode } from './store-node.ts'
+import { checkOptions, type OptionNames } from '../base/option-names.ts'
 
 /** Options of a {@link ReplicatedStore}. */
 export interface ReplicatedStoreOptions {
@@ -29,6 +30,17 @@ export interface ReplicatedStoreOptions {
   readonly onRemoved?: (() => void) | undefined
 }
 
+const STORE_OPTIONS: OptionNames<ReplicatedStoreOptions> = {
+  agent: true,
+  token: true,
+  keyspace: true,
+  address: true,
+  storage: true,
+  send: true,
+  onError: true,
+  onRemoved: true,
+}
+
 /** The last store of this process that was started for each agent, by the agent's URL. */
 const startedStores = new Map<string, { readonly address: string; readonly signal: AbortSignal }>()
 
@@ -37,11 +49,13 @@ const startedStores = new Map<string, { readonly address: string; readonly signa
  * keyspaces of the ring. Reads and writes are linearizable. A replica that has missed writes catches
  * up by itself. Tombstones are never purged.
  */
-export class ReplicatedStore implements StoreKeyspace {
+export class ReplicatedStore implements StoreKeyspace, AsyncDisposable {
   private readonly options: ReplicatedStoreOptions
   private readonly agent: FollowedAgent
   private readonly storeNode: StoreNode
   private readonly defaultKeyspace: StoreKeyspace
+  /** The calls of `run` in progress, by what ends each. */
+  private readonly runs = new Map<AbortController, Promise<void>>()
 
   /**
    * @throws {TypeError} if the agent's address is invalid
@@ -50,6 +64,7 @@ export class ReplicatedStore implements StoreKeyspace {
   constructor(options: ReplicatedStoreOptions) {
     const oldNode = describeOldNode(process.versions)
     if (oldNode !== undefined) throw Object.assign(new Error(oldNode), { code: OLD_NODE_CODE })
+    checkOptions(options, STORE_OPTIONS)
     this.options = options
     this.agent = new FollowedAgent(options.agent ?? DEFAULT_API, options.token)
     this.storeNode = new StoreNode(options, this.agent, systemRuntime)
@@ -67,12 +82,20 @@ export class ReplicatedStore implements StoreKeyspace {
     const stop = new AbortController()
     const running = AbortSignal.any([signal, stop.signal])
     this.claimAgent(running)
+    const ended = runChecksIfAsked(this.options).then(() => this.storeNode.run(running))
+    this.runs.set(stop, ended)
     try {
-      await runChecksIfAsked(this.options)
-      await this.storeNode.run(running)
+      await ended
     } finally {
+      this.runs.delete(stop)
       stop.abort()
     }
+  }
+
+  /** Ends `run`, as its signal does, and waits for that. It does not close your storage. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const stop of this.runs.keys()) stop.abort()
+    await Promise.allSettled(this.runs.values())
   }
 
   /** Returns any keyspace of the ring. It need not exist yet. */
@@ -80,16 +103,16 @@ export class ReplicatedStore implements StoreKeyspace {
     return this.storeNode.keyspace(name)
   }
 
-  get(key: string): Promise<Uint8Array | null> {
-    return this.defaultKeyspace.get(key)
+  get(key: string, options?: StoreCallOptions): Promise<Uint8Array | null> {
+    return this.defaultKeyspace.get(key, options)
   }
 
-  put(key: string, value: Uint8Array): Promise<void> {
-    return this.defaultKeyspace.put(key, value)
+  put(key: string, value: Uint8Array, options?: StoreCallOptions): Promise<void> {
+    return this.defaultKeyspace.put(key, value, options)
   }
 
-  delete(key: string): Promise<void> {
-    return this.defaultKeyspace.delete(key)
+  delete(key: string, options?: StoreCallOptions): Promise<void> {
+    return this.defaultKeyspace.delete(key, options)
   }
 
   getLocal(key: string): Promise<Uint8Array | null> {

@@ -5,6 +5,8 @@ import { MAX_STORE_VALUE_BYTES } from './pages.ts'
 import type { Routing } from './routing.ts'
 import type { TokenInterval } from './row-storage.ts'
 import { computeKeyToken, toIntervals } from './token-intervals.ts'
+import { checkOptions } from '../base/option-names.ts'
+import { waitUnlessAborted } from '../client/when-aborted.ts'
 
 /** A node that stores a key. */
 export interface KeyReplica {
@@ -29,6 +31,12 @@ export interface OwnRanges {
   readonly ranges: readonly OwnRange[]
 }
 
+/** Options of a store's read or write. */
+export interface StoreCallOptions {
+  /** Rejects the call with the signal's reason. A write that has begun may still take effect. */
+  readonly signal?: AbortSignal | undefined
+}
+
 /** One keyspace of a store. Reads and writes are linearizable. */
 export interface StoreKeyspace {
   /**
@@ -36,10 +44,10 @@ export interface StoreKeyspace {
    * @throws {TypeError} if the key has a lone surrogate, as do all methods that take a key
    * @throws {NoQuorumError} after five seconds without a quorum, as do `put` and `delete`
    */
-  get(key: string): Promise<Uint8Array | null>
+  get(key: string, options?: StoreCallOptions): Promise<Uint8Array | null>
   /** @throws {RangeError} if the value exceeds 383 MiB */
-  put(key: string, value: Uint8Array): Promise<void>
-  delete(key: string): Promise<void>
+  put(key: string, value: Uint8Array, options?: StoreCallOptions): Promise<void>
+  delete(key: string, options?: StoreCallOptions): Promise<void>
   /** Returns the value that this node has, which may be outdated. For tests and diagnosis. */
   getLocal(key: string): Promise<Uint8Array | null>
   /**
@@ -67,13 +75,13 @@ export function createStoreKeyspace(
   { routing, local, coordinator }: KeyspaceDeps,
 ): StoreKeyspace {
   return {
-    get: async (key) => copy(await coordinator.read(name, key)),
-    async put(key, value) {
+    get: async (key, options) => copy(await call(options, () => coordinator.read(name, key))),
+    async put(key, value, options) {
       if (value.length > MAX_STORE_VALUE_BYTES)
         throw new RangeError(`The value exceeds the limit of ${MAX_STORE_VALUE_BYTES} bytes.`)
-      await coordinator.write(name, key, Buffer.from(value))
+      await call(options, () => coordinator.write(name, key, Buffer.from(value)))
     },
-    delete: (key) => coordinator.write(name, key, null),
+    delete: (key, options) => call(options, () => coordinator.write(name, key, null)),
     async getLocal(key) {
       const label = routing.table.findKeyspace(name)?.label ?? ''
       return copy((await local.find(label, computeKeyToken(key), key))?.value ?? null)
@@ -99,6 +107,11 @@ export function createStoreKeyspace(
       return { epoch, keyspace: label, ranges: ranges.sort((a, b) => (a.first < b.first ? -1 : 1)) }
     },
   }
+}
+
+async function call<T>(options: StoreCallOptions | undefined, work: () => Promise<T>): Promise<T> {
+  checkOptions(options, { signal: true })
+  return waitUnlessAborted(options?.signal, work)
 }
 
 function copy(value: Uint8Array | null): Uint8Array | null {

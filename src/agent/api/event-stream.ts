@@ -4,7 +4,7 @@
  * longer retained.
  */
 import type { ServerResponse } from 'node:http'
-import { flattenEvent, type EmittedEvent } from '../events/event-types.ts'
+import { flattenEvent, matchesEventTypes, type EmittedEvent } from '../events/event-types.ts'
 import type { Journal } from '../events/journal.ts'
 import { PrivateStream, type MayRead } from './private-stream.ts'
 import { withholdFromEvent } from './private-texts.ts'
@@ -35,7 +35,7 @@ export class EventStream extends StreamSet {
       write,
     })
     const unsubscribe = this.journal.subscribe((entry) => {
-      if (matchesFilter(filter, entry.event)) write(stream.pass([entry]))
+      if (matchesEventTypes(filter.types, entry.event)) write(stream.pass([entry]))
     })
     this.openStream(response, this.formatMissedEvents(filter, stream), unsubscribe)
   }
@@ -50,18 +50,11 @@ export class EventStream extends StreamSet {
     return [
       `id: ${at}\n: events of murmuration\n\n`,
       ...(gap ? [`event: gap\ndata: ${JSON.stringify(data)}\n\n`] : []),
-      stream.pass(missed.filter((entry) => matchesFilter(filter, entry.event))),
+      stream.pass(missed.filter((entry) => matchesEventTypes(filter.types, entry.event))),
     ].join('')
   }
 }
 
 function formatServerSentEvent(entry: EmittedEvent): string {
   return `id: ${entry.id}\nevent: ${entry.event}\ndata: ${JSON.stringify(flattenEvent(entry))}\n\n`
-}
-
-function matchesFilter({ types }: EventFilter, event: string): boolean {
-  if (types.length === 0) return true
-  return types.some((type) => {
-    return type.endsWith('*') ? event.startsWith(type.slice(0, -1)) : type === event
-  })
 }

@@ -27,6 +27,7 @@ import { openVerified, type ZeroTolerance } from './level-recovery.ts'
 import { PRIVATE_DIRECTORY_MODE } from './private-files.ts'
 import { DISK_STALL_TIMEOUT_MS } from './state-store.ts'
 import { WriteHolds } from './write-holds.ts'
+import type { OptionNames } from '../../base/option-names.ts'
 
 /** Limits for memory and disk, and callbacks for failures. The field names are public. */
 export interface LevelOptions extends ZeroTolerance {
@@ -57,6 +58,18 @@ export interface LevelOptions extends ZeroTolerance {
    * @internal
    */
   readonly maxHoldMs?: number
+}
+
+export const LEVEL_OPTIONS: OptionNames<LevelOptions> = {
+  reserve: true,
+  free: true,
+  writeBuffer: true,
+  heard: true,
+  patience: true,
+  onLoss: true,
+  allowsZeroedTail: true,
+  allowsZeroedRecords: true,
+  maxHoldMs: 'internal',
 }
 
 /** LevelDB needs spare space, because compaction writes new files before it deletes old ones. */

@@ -21,6 +21,7 @@ import {
 } from './log.ts'
 import { createFileOutput, type LogFile } from './log-file.ts'
 import type { LogLevel } from './event-types.ts'
+import { checkOptions } from '../../base/option-names.ts'
 
 /** The format, level and destinations of a log. */
 export interface LogOptions {
@@ -38,14 +39,16 @@ type Entry = Winston.Logform.TransformableInfo
 const LEVELS = { error: 0, warn: 1, info: 2, debug: 3 } as const satisfies Record<LogLevel, number>
 
 /**
- * Opens an agent's log.
+ * Opens an agent's log. Disposing of it calls `close`.
  *
  * @param winston loaded on demand by default, so that applications with their own logger never load
  *   it
  * @throws {OperatorError} log.unwritable
  */
-export function openLog(options: LogOptions, winston = loadWinston()): Log {
-  return createLogFor(new LogWriter(options, winston))
+export function openLog(options: LogOptions, winston = loadWinston()): Log & AsyncDisposable {
+  checkOptions(options, { format: true, level: true, out: true, err: true, file: true })
+  const log = createLogFor(new LogWriter(options, winston))
+  return Object.assign(log, { [Symbol.asyncDispose]: () => log.close() })
 }
 
 /** @param identity the fields to add to each line; none for the root log */

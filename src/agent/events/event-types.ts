@@ -49,3 +49,10 @@ export function getEventFields(entry: EmittedEvent): Readonly<Record<string, Det
   const { event, node, hostId, agent, id } = entry
   return { event, node, hostId, agent, ...entry.details, id }
 }
+
+/** @param types event names, or empty for all. A trailing `*` matches a prefix, as in `member.*` */
+export function matchesEventTypes(types: readonly string[], event: string): boolean {
+  const matches = (type: string): boolean =>
+    type.endsWith('*') ? event.startsWith(type.slice(0, -1)) : type === event
+  return types.length === 0 || types.some(matches)
+}

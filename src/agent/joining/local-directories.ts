@@ -59,6 +59,8 @@ interface Program {
   /** Whether it uses local discovery, which makes it an application with several instances. */
   readonly isDiscovered: boolean
   readonly warn: (text: MessageText) => void
+  /** Aborts the wait for a predecessor. */
+  readonly signal?: AbortSignal | undefined
 }
 
 /** Starts an agent in a directory that is not locked, of the series ./murmur-data, ./murmur-data-2 and so on. */
@@ -70,7 +72,7 @@ export async function withFreeDataDirectory<T>(
   if (!usesSeries(base)) return start(base, () => Promise.resolve([]))
   const script = program && getScriptName(program.identity)
   const locked = new Set<string>()
-  const predecessor = new PredecessorWait(base, program?.warn)
+  const predecessor = new PredecessorWait(base, program?.warn, program?.signal)
   for (let hasWaited = false; ; hasWaited = true) {
     const usual = await readSeries(base, locked)
     const own = await readSeries({ ...base, dataDir: `${base.dataDir}-for-${script}` }, locked)

@@ -20,13 +20,15 @@ type Warn = (text: MessageText) => void
 export class PredecessorWait {
   private readonly configuration: Configuration
   private readonly warn: Warn | undefined
+  private readonly signal: AbortSignal | undefined
   private readonly deadline = machineClock.now() + TIMEOUT_MS
   private hasWarned = false
 
   /** @param warn undefined for the command, which nothing reloads, so that it does not wait */
-  constructor(configuration: Configuration, warn: Warn | undefined) {
+  constructor(configuration: Configuration, warn: Warn | undefined, signal?: AbortSignal) {
     this.configuration = configuration
     this.warn = warn
+    this.signal = signal
   }
 
   /** @throws {OperatorError} new.again, if its holder will not stop for this agent, or has not in time */
@@ -69,5 +71,6 @@ export class PredecessorWait {
     if (!this.hasWarned) this.warn?.(msg`This agent waits, because ${what}. ${advice}`)
     this.hasWarned = true
     await sleep(POLL_MS)
+    this.signal?.throwIfAborted()
   }
 }

@@ -12,13 +12,15 @@ import { createFencingFloorHandlers, fetchHighestToken } from './agent/fencing-f
 import { HolderWatch } from './agent/holder-watch.ts'
 import { lead, type LeadOptions, type LeaderRun } from './agent/lead.ts'
 import { createLeaseWatch } from './agent/lease-watch.ts'
-import { createLostLockError } from './agent/lock-error.ts'
+import { createLostLockError, type LockHolder } from './agent/lock-error.ts'
 import { createLockHandlers, type LockRouteDeps } from './agent/lock-routes.ts'
 import { createLockReportHandlers } from './agent/lock-reports.ts'
 import { AgentLocks, type LockOptions } from './agent/locks.ts'
 import type { Lock } from './agent/lock-handle.ts'
 import { ReleaseOnExit } from './agent/release-on-exit.ts'
 import { describeVoterShortage, findVoterShortage, VoterWatch } from './agent/voter-watch.ts'
+import { checkOptions, type OptionNames } from '../../base/option-names.ts'
+import { waitUnlessAborted } from '../../client/when-aborted.ts'
 
 /** The members of `Agent` for locks and leader election. */
 export interface LocksFacade {
@@ -53,6 +55,20 @@ export interface LocksFacade {
    *   })
    */
   lead(name: string, run: LeaderRun, options?: LeadOptions): Promise<void>
+  /**
+   * Asks the lock voters who holds a lock, or leads under that name. Resolves with null if nobody
+   * does. The result is a hint: it takes no lock, and the holder may have lost it or died since.
+   *
+   * @example
+   *   const leader = await agent.holderOf('nightly')
+   *   const url = agent.members().find(({ hostId }) => hostId === leader?.hostId)?.url
+   *
+   * @throws {LockError} if no majority of the voters responds. If `signal` aborts, throws its reason.
+   */
+  holderOf(
+    name: string,
+    options?: { readonly signal?: AbortSignal | undefined },
+  ): Promise<LockHolder | null>
 }
 
 interface LocksState extends FeatureState, LockRouteDeps {
@@ -65,6 +81,9 @@ interface LocksState extends FeatureState, LockRouteDeps {
 const DEFAULT_LOCK_NOTE = `pid ${process.pid}`
 /** Limit on the lock names listed as being released if the agent stops. */
 const MAX_LISTED_LOCKS = 10
+
+const LEAD_OPTIONS: OptionNames<LeadOptions> = { signal: true, note: true, onWaiting: true }
+const LOCK_OPTIONS: OptionNames<LockOptions> = { wait: true, ...LEAD_OPTIONS }
 
 export const feature: Feature<LocksState> = {
   open: openLocks,
@@ -187,17 +206,23 @@ function createHolderWatch(host: Host): HolderWatch | undefined {
 
 function createFacade(host: Host, locks: AgentLocks): LocksFacade {
   return {
-    lock(name, options) {
+    async lock(name, options) {
+      checkOptions(options, LOCK_OPTIONS)
       host.expectRing()
       return locks.lock(name, { note: DEFAULT_LOCK_NOTE, ...options })
     },
     async lead(name, run, options) {
+      checkOptions(options, LEAD_OPTIONS)
       // Validate now: `run` is called only after election, when an error could no longer be traced
       // to this call.
       if (typeof run !== 'function')
         throw new TypeError(`The callback of lead() must be a function, not ${describeValue(run)}`)
       host.expectRing()
       return lead(locks, name, run, { note: DEFAULT_LOCK_NOTE, ...options })
+    },
+    async holderOf(name, options) {
+      checkOptions(options, { signal: true })
+      return waitUnlessAborted(options?.signal, () => locks.findHolder(name))
     },
   }
 }

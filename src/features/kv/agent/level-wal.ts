@@ -8,10 +8,11 @@ import { decodeBytes, encodeToBytes, struct, u48, type Infer } from '../../../ba
 import type { Change } from '../../../base/storage.ts'
 import type { Logged, Position, Wal } from '../core/wal.ts'
 import type { LevelReader } from '../../../agent/disk/guarded-level.ts'
-import { LevelFile, type LevelOptions } from '../../../agent/disk/level-file.ts'
+import { LEVEL_OPTIONS, LevelFile, type LevelOptions } from '../../../agent/disk/level-file.ts'
 import { createCorruptStoreError } from '../../../agent/disk/level-errors.ts'
 import { readSpan } from '../../../agent/disk/span-reader.ts'
 import { deleteSpan } from './level-engine.ts'
+import { checkOptions } from '../../../base/option-names.ts'
 
 const CHECKSUM_BYTES = 4
 /** The key of the log's bounds. It sorts after every position. */
@@ -41,6 +42,7 @@ export class LevelWal implements Wal {
    * @throws {StorageError} locked, damaged, full or failed; existing data is left untouched
    */
   static async open(directory: string, options: LevelOptions = {}): Promise<LevelWal> {
+    checkOptions(options, LEVEL_OPTIONS)
     const file = await LevelFile.open(directory, options)
     try {
       const bounds = await file.read((level) => loadBounds(level, directory))
@@ -124,6 +126,10 @@ export class LevelWal implements Wal {
   async close(): Promise<void> {
     await this.lastOperation.catch(() => undefined)
     await this.file.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
   }
 
   private runExclusive<T>(work: () => Promise<T>): Promise<T> {

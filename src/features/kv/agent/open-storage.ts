@@ -49,11 +49,13 @@ export async function openStorage(
   options: StorageOptions,
   engine?: NamedEngine,
 ): Promise<AgentStorage> {
-  const { directory, rebuildSteps } = options
+  const { directory, rebuildSteps, reserve, heard, onLoss } = options
   await checkEngineKind(options, engine !== undefined)
   if (engine === undefined)
     return LevelStorage.open(directory, {
-      ...options,
+      reserve,
+      heard,
+      ...(onLoss && { onLoss }),
       mayPreallocateLog: () => true,
       allowsZeroedRecords: true,
       scansCurrentRows: true,

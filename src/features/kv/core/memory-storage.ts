@@ -58,6 +58,10 @@ export class MemoryStorage implements Storage {
     return Promise.resolve()
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
   /** Runs `work` synchronously, or rejects if the store is closed. */
   private runIfOpen<T>(work: () => T): Promise<T> {
     return new Promise((resolve, reject) => {

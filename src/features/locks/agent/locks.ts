@@ -16,7 +16,10 @@ import { deferred, type Deferred } from '../../../agent/system/deferred.ts'
 import {
   LockError,
   createLostLockError,
+  createNoResponseError,
   createWaitingError,
+  describeHolder,
+  type LockHolder,
   type LockRingView,
   type LockEventByKind,
 } from './lock-error.ts'
@@ -295,6 +298,21 @@ export class AgentLocks {
   /** Lists the held locks of the cluster, sorted by name. */
   list(after: string, prefix: string, limit: number): QueryResponse<'lock.listed'> {
     return this.sendQuery('lock.listed', { kind: 'lock.list', after, prefix, most: limit })
+  }
+
+  /**
+   * Returns the holder of a lock, or null if it is free.
+   * @throws {LockError} if the voters do not respond
+   */
+  async findHolder(name: string): Promise<LockHolder | null> {
+    validateLockName(name)
+    // `inspect` would wait for a dead voter. A name sorts before all others that it begins.
+    const response = this.shutdownError ?? (await this.list('', name, 1))
+    if (response instanceof LockError) throw response
+    if (response.kind === 'lock.unanswered')
+      throw this.shutdownError ?? createNoResponseError(response.why, this.host)
+    const held = response.locks.find((lock) => lock.name === name)
+    return held === undefined ? null : describeHolder(held.holder, this.host.record())
   }
 
   /** Returns each voter's state of one lock. */

@@ -7,7 +7,7 @@ import type { Millis } from '../../../base/machine.ts'
 import { RpcError } from '../../../base/rpc.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import { warnOnce } from '../../../base/warn-once.ts'
-import type { ShareReply } from './share-messages.ts'
+import type { FailedReply, ShareReply } from './share-messages.ts'
 import { ShareError } from './share-error.ts'
 
 /** Timeout and retry options for a request to a shard owner. */
@@ -23,6 +23,11 @@ export interface AskOptions {
    * thrown.
    */
   readonly repeatable?: boolean | undefined
+  /**
+   * Rejects the call with the signal's reason, and ends its retries. A request that was sent may
+   * still be executed, and its `answer` is not interrupted.
+   */
+  readonly signal?: AbortSignal | undefined
 }
 
 const DEFAULT_REQUEST_TIMEOUT_MS: Millis = 15_000
@@ -49,7 +54,7 @@ interface ShardRoute {
 /** Sends a request to the owner of a shard, following redirects and retrying until the timeout. */
 export async function forwardToOwner(
   route: ShardRoute,
-  { wait = DEFAULT_REQUEST_TIMEOUT_MS, repeatable = false }: AskOptions,
+  { wait = DEFAULT_REQUEST_TIMEOUT_MS, repeatable = false, signal }: AskOptions,
 ): Promise<Uint8Array> {
   const deadline = route.now() + wait
   if (Number.isNaN(deadline)) {
@@ -57,7 +62,7 @@ export async function forwardToOwner(
       'wait',
       `wait must be a number of milliseconds, not ${wait}. Using ${DEFAULT_REQUEST_TIMEOUT_MS} ms.`,
     )
-    return forwardToOwner(route, { repeatable })
+    return forwardToOwner(route, { repeatable, signal })
   }
   /**
    * The owner that the last node redirected to. Only one redirect is followed, because two nodes
@@ -66,6 +71,7 @@ export async function forwardToOwner(
   let redirectedTo: HostId | undefined
   let previousOwner = route.findOwner()
   for (let backoffMs = MIN_BACKOFF_MS; ; backoffMs = Math.min(backoffMs * 2, MAX_BACKOFF_MS)) {
+    signal?.throwIfAborted()
     const remainingMs = deadline - route.now()
     if (remainingMs <= 0)
       throw new ShareError('share.late', `No shard owner responded within ${wait} ms.`)
@@ -84,11 +90,7 @@ export async function forwardToOwner(
       if (!repeatable) throw createUnknownOutcomeError('the owner lost the shard')
       continue
     }
-    if (reply?.kind === 'failed')
-      throw new ShareError(
-        'share.failed',
-        `The shard owner could not handle the request: ${reply.why}`,
-      )
+    if (reply?.kind === 'failed') throw createHandlerError(reply)
     const namesOtherOwner = reply !== undefined && reply.owner !== host && reply.owner !== ''
     redirectedTo = redirectedTo === undefined && namesOtherOwner ? reply.owner : undefined
     if (redirectedTo === undefined) await route.backOff(Math.min(backoffMs, remainingMs))
@@ -112,6 +114,12 @@ async function awaitReply(
     if (!isOutcomeUnknown || repeatable) return undefined
     throw createUnknownOutcomeError(error.message, error)
   }
+}
+
+function createHandlerError({ why, code }: FailedReply): ShareError {
+  const cause = Object.assign(new Error(why), code === undefined ? {} : { code })
+  const message = `The shard owner could not handle the request: ${why}`
+  return new ShareError('share.failed', message, cause)
 }
 
 function createUnknownOutcomeError(why: string, cause?: unknown): ShareError {

@@ -33,6 +33,11 @@ export type ShareErrorCode = keyof typeof ADVICE_BY_CODE
  */
 export class ShareError extends AdvisedError<ShareErrorCode> {
   override readonly name = 'ShareError'
+  /**
+   * With `share.failed`, an error with the message of what `answer` threw, and with its `code` if
+   * that is a string of at most 64 characters.
+   */
+  declare readonly cause?: Error & { readonly code?: string }
 
   constructor(code: ShareErrorCode, message: string, cause?: unknown) {
     super(code, message, ADVICE_BY_CODE, cause)

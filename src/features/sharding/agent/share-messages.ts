@@ -10,6 +10,8 @@ import {
   varint,
   type Infer,
 } from '../../../base/codec.ts'
+import { errorMessage } from '../../../base/error-details.ts'
+import { tryParseJson } from '../../../base/json.ts'
 import { utf8Length } from '../../../base/utf8.ts'
 import { MAX_RPC_PAYLOAD_BYTES } from '../../../base/rpc.ts'
 import { MAX_NAME_BYTES } from '../../../gossip/identity.ts'
@@ -35,7 +37,7 @@ export type ShareRequest = Infer<typeof ShareRequest>
 const trailingText = mapCodec(
   remainingBytes,
   (value: string) => new TextEncoder().encode(value),
-  (bytes) => new TextDecoder().decode(bytes),
+  (bytes) => new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes),
 )
 
 const WireReply = union({
@@ -48,13 +50,44 @@ const WireReply = union({
   /** The application's handler threw an error with this message. */
   failed: { why: trailingText },
 })
+
+export interface FailedReply {
+  readonly kind: 'failed'
+  readonly why: string
+  /** The `code` of the error that the application's handler threw. */
+  readonly code?: string
+}
+
 export type ShareReply =
-  | Infer<typeof WireReply>
+  | Exclude<Infer<typeof WireReply>, { readonly kind: 'failed' }>
+  | FailedReply
   /** The owner lost the shard while handling the request, and may have executed it. */
   | { readonly kind: 'unsure' }
 
 /** The wire form of `unsure`. Peers compare this text, so it must never be reworded. */
 const SHARD_LOST_MESSAGE = 'it lost the part meanwhile, and may have done what was asked.'
+
+const MAX_ERROR_CODE_CHARS = 64
+/**
+ * On the wire, a code precedes the message as a JSON string, after a byte order mark. 0.13.0's
+ * decoder drops that mark, and shows the rest as the message.
+ */
+const CODED_MESSAGE = /^\uFEFF("(?:[^"\\]|\\.)*"): /
+
+/** Converts what the application's handler threw. */
+export function toFailedReply(error: unknown): FailedReply {
+  const reply = { kind: 'failed', why: errorMessage(error) } as const
+  try {
+    const code: unknown = Reflect.get(Object(error), 'code')
+    return isErrorCode(code) ? { ...reply, code } : reply
+  } catch {
+    return reply
+  }
+}
+
+function isErrorCode(value: unknown): value is string {
+  return typeof value === 'string' && value.length <= MAX_ERROR_CODE_CHARS
+}
 
 export function encodeShareRequest(request: ShareRequest): Uint8Array {
   return encodeToBytes(
@@ -70,7 +103,9 @@ export function decodeShareRequest(body: Uint8Array): ShareRequest | undefined {
 
 export function encodeShareReply(result: ShareReply): Uint8Array {
   const reply =
-    result.kind === 'unsure' ? ({ kind: 'failed', why: SHARD_LOST_MESSAGE } as const) : result
+    result.kind === 'unsure' || result.kind === 'failed'
+      ? ({ kind: 'failed', why: encodeFailure(result) } as const)
+      : result
   const size =
     reply.kind === 'answered'
       ? reply.bytes.length
@@ -80,5 +115,23 @@ export function encodeShareReply(result: ShareReply): Uint8Array {
 
 export function decodeShareReply(body: Uint8Array): ShareReply | undefined {
   const reply = decodePrefix(WireReply, body)
-  return reply?.kind === 'failed' && reply.why === SHARD_LOST_MESSAGE ? { kind: 'unsure' } : reply
+  return reply?.kind === 'failed' ? decodeFailure(reply.why) : reply
+}
+
+type Failure = Extract<ShareReply, { readonly kind: 'failed' | 'unsure' }>
+
+function encodeFailure(failure: Failure): string {
+  if (failure.kind === 'unsure') return SHARD_LOST_MESSAGE
+  const { code, why } = failure
+  // A message may quote a user's text, which must not pass for a code.
+  return code === undefined ? why.replace(/^\uFEFF+/, '') : `\uFEFF${JSON.stringify(code)}: ${why}`
+}
+
+function decodeFailure(message: string): Failure {
+  if (message === SHARD_LOST_MESSAGE) return { kind: 'unsure' }
+  const [prefix = '', json = ''] = CODED_MESSAGE.exec(message) ?? []
+  const code = tryParseJson(json)
+  return isErrorCode(code)
+    ? { kind: 'failed', why: message.slice(prefix.length), code }
+    : { kind: 'failed', why: message }
 }

@@ -13,17 +13,19 @@ import type { Ring } from '../../../ring/ring.ts'
 import type { ProgramNode } from '../../../agent/key-owners.ts'
 import { Condition } from '../../../agent/system/deferred.ts'
 import { describeValue, isUint8Array } from '../../../base/describe-value.ts'
-import { errorMessage } from '../../../base/error-details.ts'
 import type { AgentLocks } from '../../locks/agent/locks.ts'
 import {
   MAX_SHARE_PAYLOAD_BYTES,
   MAX_SHARE_KEY_BYTES,
+  toFailedReply,
   type ShareRequest,
   type ShareReply,
 } from './share-messages.ts'
 import { ShareError } from './share-error.ts'
 import { type AskOptions, forwardToOwner } from './forwarding.ts'
 import { type ShardLease, LocalShard, SHORT_ANSWER_TIMEOUT_MS } from './local-shard.ts'
+import { checkOptions } from '../../../base/option-names.ts'
+import { waitUnlessAborted } from '../../../client/when-aborted.ts'
 
 /** The shard count and the callbacks with which an application joins a group. */
 export interface ShareOptions {
@@ -186,6 +188,11 @@ export class SharedGroup implements Share {
   }
 
   async ask(key: string, bytes: Uint8Array, options: AskOptions = {}): Promise<Uint8Array> {
+    checkOptions(options, { wait: true, repeatable: true, signal: true })
+    return waitUnlessAborted(options.signal, () => this.forward(key, bytes, options))
+  }
+
+  private async forward(key: string, bytes: Uint8Array, options: AskOptions): Promise<Uint8Array> {
     if (!isUint8Array(bytes))
       throw new TypeError(`A request must be a Uint8Array, not ${describeValue(bytes)}.`)
     if (bytes.length > MAX_SHARE_PAYLOAD_BYTES || Buffer.byteLength(key) > MAX_SHARE_KEY_BYTES) {
@@ -306,7 +313,7 @@ export class SharedGroup implements Share {
         why: `the response has ${bytes.length} bytes; the limit is ${MAX_SHARE_PAYLOAD_BYTES}`,
       }
     } catch (error) {
-      return { kind: 'failed', why: errorMessage(error) }
+      return toFailedReply(error)
     }
   }
 

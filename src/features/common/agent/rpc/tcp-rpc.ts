@@ -22,6 +22,7 @@ import { ClientConnection } from './rpc-client.ts'
 import type { RpcHandshake } from './rpc-handshake.ts'
 import { RPC_MAGIC } from './rpc-handshake.ts'
 import type { Traffic } from './rpc-socket.ts'
+import { checkOptions } from '../../../../base/option-names.ts'
 
 /**
  * Enough for two lanes to each node of a 1,000-node cluster. At the limit, opening a connection
@@ -83,6 +84,7 @@ export class TcpRpc implements Rpc {
   private isClosed = false
 
   constructor(options: RpcOptions) {
+    checkOptions(options, { introduce: true, dial: true, most: true, links: 'internal' })
     this.options = options
     this.servers = new ConnectionLimiter(options.most ?? MAX_INBOUND_RPC_CONNECTIONS, (server) =>
       server.destroy(),
@@ -158,6 +160,10 @@ export class TcpRpc implements Rpc {
     for (const client of this.clients) client.close(createClosedError())
     this.servers.closeAll()
     return Promise.resolve()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
   }
 
   /** Reads a stream over a dedicated connection. */
