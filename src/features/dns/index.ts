@@ -1,23 +1,41 @@
 /** Answers DNS queries for the cluster's services and nodes. */
 import { splitValidAddress } from '../../agent/net/advertised-address.ts'
-import type { Feature } from '../../agent/feature.ts'
+import type { Feature, Host } from '../../agent/feature.ts'
+import type { Millis } from '../../base/machine.ts'
 import { feature as servicesFeature } from '../services/index.ts'
+import type { DnsZoneData } from './agent/names.ts'
+
+/**
+ * How long after its first synchronization an agent still denies nothing. Its peer may have restarted
+ * too, and knows no service of an application host until that host has found it again.
+ */
+const REJOIN_MS: Millis = 5000
 
 export const feature: Feature = {
   async listen({ configuration, host: started, scope }) {
-    const zoneData = started.then(async ({ sources }) => {
-      const { catalogue } = sources.features.get(servicesFeature).services
-      await catalogue.warmedUp
-      return {
-        zone: configuration.dnsZone.toLowerCase(),
-        getInstances: (service: string) => catalogue.getInstances(service),
-        getNodeHost: (node: string, dc?: string) => catalogue.getNodeHost(node, dc),
-        isComplete: () => catalogue.isComplete,
-        getSelf: () => catalogue.self,
-      }
-    })
     const [host, port] = splitValidAddress(configuration.dns)
     const { openDns } = await import('./agent/server.ts')
-    return openDns(scope, { host, port }, zoneData)
+    return openDns(scope, { host, port }, started.then(openZone))
   },
+}
+
+async function openZone(host: Host): Promise<DnsZoneData> {
+  const { configuration, node, clock, scope, sources } = host
+  const { catalogue } = sources.features.get(servicesFeature).services
+  const hasStoredRing = node.record !== undefined
+  let mayDeny = false
+  scope.spawn(async () => {
+    await catalogue.waitWhile(() => !catalogue.isComplete, Infinity, scope.signal)
+    if (hasStoredRing || catalogue.nodes.length > 1) await scope.sleep(REJOIN_MS)
+    mayDeny = true
+  })
+  await catalogue.warmedUp
+  return {
+    zone: configuration.dnsZone.toLowerCase(),
+    getInstances: (service) => catalogue.getInstances(service),
+    getNodeHost: (name, dc) => catalogue.getNodeHost(name, dc),
+    isComplete: () => mayDeny && catalogue.isComplete,
+    isCutOff: () => node.isCutOff(clock.now()),
+    getSelf: () => catalogue.self,
+  }
 }

@@ -33,6 +33,11 @@ async function countServersUp(statsSocket: string): Promise<number> {
   return stats.match(/^web,web\d+,.*?,UP\b/gm)?.length ?? 0
 }
 
+async function countFailures(statsSocket: string): Promise<number> {
+  const stats = await text(connect(statsSocket).end('show resolvers\n'))
+  return [...stats.matchAll(/ (?:nx|other): +(\d+)/g)].reduce((sum, it) => sum + Number(it[1]), 0)
+}
+
 const testWithHaproxy = spawnSync('haproxy', ['-v']).status === 0 ? test : test.skip
 
 testWithHaproxy(
@@ -82,13 +87,9 @@ testWithHaproxy('HAProxy keeps its servers while a restarted agent reaches no se
   const dns = await freeAddress()
   const file = join(agents.folder, 'haproxy.cfg')
   const statsSocket = join(agents.folder, 'stats')
-  // By default HAProxy would wait for 30 s before it acts on either response.
-  writeFileSync(file, createConfiguration(dns, statsSocket, '  hold nx 1s\n  hold other 1s\n'))
+  // By default HAProxy would wait for 30 s before it acts on SERVFAIL.
+  writeFileSync(file, createConfiguration(dns, statsSocket, '  hold other 1s\n'))
   const haproxy = spawn('haproxy', ['-db', '-f', file])
-  const countFailures = async (): Promise<number> => {
-    const stats = await text(connect(statsSocket).end('show resolvers\n'))
-    return [...stats.matchAll(/ (?:nx|other): +(\d+)/g)].reduce((sum, it) => sum + Number(it[1]), 0)
-  }
   try {
     const member = await agents.start('db', ['--new'], { bind, service })
     await waitForMembers(member, 1)
@@ -99,9 +100,9 @@ testWithHaproxy('HAProxy keeps its servers while a restarted agent reaches no se
 
     await host.stop('now')
     await member.stop('now')
-    const before = await countFailures()
+    const before = await countFailures(statsSocket)
     await startHost()
-    await until(async () => (await countFailures()) > before + 12)
+    await until(async () => (await countFailures(statsSocket)) > before + 12)
     expect(await countServersUp(statsSocket)).toBe(1)
 
     await agents.start('db', [], { bind })
@@ -112,3 +113,39 @@ testWithHaproxy('HAProxy keeps its servers while a restarted agent reaches no se
     await agents.close()
   }
 })
+
+testWithHaproxy(
+  'HAProxy drops the last instance once it is drained, but not when the agent loses all others',
+  async () => {
+    const agents = new RealAgents()
+    const server = createServer((socket) => socket.on('error', () => undefined).resume())
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const dns = await freeAddress()
+    const file = join(agents.folder, 'haproxy.cfg')
+    const statsSocket = join(agents.folder, 'stats')
+    writeFileSync(file, createConfiguration(dns, statsSocket))
+    const haproxy = spawn('haproxy', ['-db', '-f', file])
+    try {
+      const member = await agents.start('db', ['--new'])
+      await waitForMembers(member, 1)
+      const web = member.serve({ name: 'web', port: (server.address() as AddressInfo).port })
+      await agents.start('lb', ['--standby', '--ephemeral'], {
+        join: await member.joinToken(),
+        dns,
+      })
+      for (const isDraining of [false, true, false]) {
+        web.drain(isDraining)
+        await until(async () => (await countServersUp(statsSocket)) === (isDraining ? 0 : 1))
+      }
+
+      const before = await countFailures(statsSocket)
+      await member.stop('now')
+      await until(async () => (await countFailures(statsSocket)) > before + 12)
+      expect(await countServersUp(statsSocket)).toBe(1)
+    } finally {
+      haproxy.kill('SIGKILL')
+      server.close()
+      await agents.close()
+    }
+  },
+)

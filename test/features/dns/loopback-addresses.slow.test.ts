@@ -46,6 +46,7 @@ test('a wildcard DNS listener responds from the address that was queried', async
   const zoneData = Promise.resolve<DnsZoneData>({
     zone: 'murmur.internal',
     isComplete: () => true,
+    isCutOff: () => false,
     getSelf: () => ({ node: 'n1', dc: 'dc1', dcs: ['dc1'] }),
     getInstances: () => [],
     getNodeHost: () => '10.0.0.1',

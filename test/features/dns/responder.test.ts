@@ -64,6 +64,7 @@ const NODES = [
 
 interface QueryOptions {
   readonly isComplete?: boolean
+  readonly isCutOff?: boolean
   readonly type?: RecordType | 'ANY'
   readonly transport?: DnsTransport
   /** The EDNS payload size. Without it, the query has no OPT record. */
@@ -87,6 +88,7 @@ async function query(name: string, options: QueryOptions = {}) {
   const data: DnsZoneData = {
     zone,
     isComplete: () => options.isComplete ?? true,
+    isCutOff: () => options.isCutOff ?? false,
     getSelf: () => ({ node: agent, dc: 'dc1', dcs: ['dc1', 'US'] }),
     getInstances: (service) =>
       options.instances ?? INSTANCES.filter((each) => each.name === service),
@@ -353,3 +355,29 @@ describe.each(['A', 'SRV'] as const)('a truncated answer of type %s', (type) => 
     },
   )
 })
+
+const OK = 0
+const SERVFAIL = 2
+
+test.each([
+  // Only an RFC 2782 name without an instance that is up does not exist.
+  ['_dead._tcp', 'SRV', NXDOMAIN, SERVFAIL],
+  ['_dead._tcp', 'A', NXDOMAIN, SERVFAIL],
+  ['dead', 'SRV', OK, SERVFAIL],
+  ['dead', 'A', OK, SERVFAIL],
+  // No agent that is down has an instance of these.
+  ['_web._green', 'SRV', NXDOMAIN, NXDOMAIN],
+  ['_web._primary', 'SRV', NXDOMAIN, NXDOMAIN],
+  ['green.web', 'A', OK, OK],
+  ['unknown', 'A', NXDOMAIN, NXDOMAIN],
+  ['_web._tcp', 'SRV', OK, OK],
+  ['_web._tcp', 'A', OK, OK],
+  ['_tcp', 'SRV', OK, OK],
+] as const)(
+  '%s %s has the code %d, and %d if the agent is cut off',
+  async (name, type, ...codes) => {
+    const ask = async (isCutOff: boolean) =>
+      (await query(`${name}.murmur.internal`, { type, isCutOff })).code
+    expect([await ask(false), await ask(true)]).toEqual(codes)
+  },
+)

@@ -18,6 +18,7 @@ let resolver = new Resolver()
 const zoneData: DnsZoneData = {
   zone: 'murmur.internal',
   isComplete: () => true,
+  isCutOff: () => false,
   getSelf: () => ({ node: 'n1', dc: 'dc1', dcs: ['dc1'] }),
   getInstances: () => [],
   getNodeHost: (name) => (name === 'n1' ? '10.0.0.1' : undefined),

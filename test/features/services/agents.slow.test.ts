@@ -89,7 +89,9 @@ test('a killed service disappears from DNS, is reported, and returns when restar
   expect(await dns.resolveSrv('_web._tcp.murmur.internal')).toMatchObject([{ port }])
   killed.kill('SIGKILL')
   await until(() => serviceStates(n2, 'web')[0] === 'failing')
-  await expect(dns.resolve4('web.murmur.internal')).rejects.toMatchObject({ code: 'ENODATA' })
+  // In its first seconds, an agent answers with SERVFAIL instead.
+  const getCode = ({ code }: NodeJS.ErrnoException) => code
+  await until(async () => (await dns.resolve4('web.murmur.internal').catch(getCode)) === 'ENODATA')
   expect(events).toEqual([JSON.stringify(['n1', 'web', `web:${port}`, 'failing'])])
   const hasFinding = async (): Promise<boolean> => {
     const { findings } = await new Client({ agents: n2.api }).doctor()

@@ -20,6 +20,8 @@ export interface DnsZoneData {
   readonly zone: string
   /** False while names and instances may exist that this agent does not know. */
   isComplete(): boolean
+  /** Whether this agent has lost all others, so that those it takes for down may well be running. */
+  isCutOff(): boolean
   /** This agent's name and datacenter, and all datacenters that it knows. */
   getSelf(): { readonly node: string; readonly dc: string; readonly dcs: readonly string[] }
   /** Returns a new list after any change, because what is derived from a list is cached with it. */

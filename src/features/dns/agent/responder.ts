@@ -9,7 +9,7 @@ import {
 } from 'dns-packet'
 import type { Random } from '../../../base/random.ts'
 import { encodeResponse, takeAnswersThatFit, type DnsResponse } from './message.ts'
-import { findApex, matchName, type NameMatch } from './names.ts'
+import { findApex, matchName, type DnsZoneData, type NameMatch } from './names.ts'
 import {
   buildApexRecords,
   buildRecords,
@@ -72,24 +72,35 @@ export async function buildDnsResponse(
 
   const match = matchName(name, source.data)
   // A load balancer keeps its servers after a failure, but drops them after a denial.
-  if (name !== apex && !source.data.isComplete() && isDenial(match))
+  if (name !== apex && isDoubtfulDenial(match, source.data))
     return encodeResponse(createResponse(RCODE.serverFailure))
   const records =
     name === apex
       ? buildApexRecords(question, source.data)
       : match && (await buildRecords(question, match, source))
-  // A service without healthy instances still exists, and resolvers cache NXDOMAIN differently.
-  const code = records === undefined ? RCODE.nameError : RCODE.ok
-  const response = createResponse(AUTHORITATIVE_ANSWER | code)
+  const response = createResponse(AUTHORITATIVE_ANSWER)
   const positive =
     records && (await encodeRecords(response, records, transport, edns, source.random))
-  return positive ?? encodeResponse({ ...response, authorities: [createSoaRecord(apex)] })
+  if (positive !== undefined) return positive
+  // A service without healthy instances still exists, and NXDOMAIN would deny its tags' names too.
+  // But HAProxy takes an empty answer for a failure, so an RFC 2782 name needs NXDOMAIN.
+  const isEmptySrvName = match?.kind === 'service' && match.isSrvOnly && isDenial(match)
+  const code = records === undefined || isEmptySrvName ? RCODE.nameError : RCODE.ok
+  const negative = createResponse(AUTHORITATIVE_ANSWER | code)
+  return encodeResponse({ ...negative, authorities: [createSoaRecord(apex)] })
 }
 
 /** Whether a match says that the name does not exist, or that no instance is up. */
 function isDenial(match: NameMatch | undefined): boolean {
   if (match === undefined) return true
   return match.kind === 'service' && !match.instances.some(({ state }) => state === 'up')
+}
+
+/** Whether a match is a denial that may be due only to what this agent cannot see. */
+function isDoubtfulDenial(match: NameMatch | undefined, data: DnsZoneData): boolean {
+  if (!data.isComplete()) return isDenial(match)
+  if (match?.kind !== 'service' || !data.isCutOff()) return false
+  return isDenial(match) && match.instances.some(({ state }) => state === 'down')
 }
 
 function getSizeLimit(transport: DnsTransport, edns: OptAnswer | undefined): number {
