@@ -16,6 +16,8 @@ const NAMED_UNITS = new Map<string, Unit>([
   ['s', { dimension: 'time', size: 1000 }],
   ['min', { dimension: 'time', size: 60_000 }],
   ['h', { dimension: 'time', size: 3_600_000 }],
+  ['d', { dimension: 'time', size: 86_400_000 }],
+  ['days', { dimension: 'time', size: 86_400_000 }],
   ['bytes', { dimension: 'size', size: 1 }],
   ['%', { dimension: 'ratio', size: 1 }],
   ['fraction', { dimension: 'ratio', size: 100 }],
@@ -41,6 +43,15 @@ export function parseQuantity(text: string, unit: string): number | undefined {
   const value = (Number(amount) * from.size) / to.size
   // Without rounding, 1.1 s would not be a whole number of milliseconds.
   return Number.isInteger(value) ? value : Number(value.toPrecision(15))
+}
+
+/**
+ * Converts a duration with a unit, such as `25s`, to a number in the given unit.
+ * @returns undefined for a bare number or other text, or if `unit` is not one of time
+ */
+export function convertDuration(text: string, unit: string): number | undefined {
+  const isDuration = NAMED_UNITS.get(unit)?.dimension === 'time' && Number.isNaN(Number(text))
+  return isDuration ? parseQuantity(text, unit) : undefined
 }
 
 function findUnit(name: string): Unit | undefined {

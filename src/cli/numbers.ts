@@ -18,6 +18,8 @@ function createRangeParser(
 
 export const secondsParser = (min = 0, max = 1e6) =>
   createRangeParser('seconds', min, max, Number.isFinite, 's')
+export const wholeSecondsParser = (min: number, max: number) =>
+  createRangeParser('whole seconds', min, max, Number.isInteger, 's')
 export const integerParser = (min: number, max: number) =>
   createRangeParser('an integer', min, max, Number.isInteger)
 export const numberParser = (min: number, max: number) =>

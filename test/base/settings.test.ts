@@ -76,7 +76,7 @@ describe('a setting rejects', () => {
       input: 100.5,
       message: '100.5 is not valid; expected 50 to 60000 ms, as an integer',
     },
-    { key: 'probePeriod', input: '1s', message: '"1s" is not valid; expected 50 to 60000 ms' },
+    { key: 'probePeriod', input: '1m', message: '"1m" is not valid; expected 50 to 60000 ms' },
     { key: 'probePeriod', input: '', message: '"" is not valid; expected 50 to 60000 ms' },
     { key: 'probePeriod', input: NaN, message: 'NaN is not valid; expected 50 to 60000 ms' },
     {

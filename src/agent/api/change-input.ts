@@ -36,6 +36,7 @@ import { isStandby } from '../../cluster/changes/wire/standby-metadata.ts'
 import { findBuild } from '../../reports/build-info.ts'
 import { msg, setting } from '../../base/message.ts'
 import { createCommandStep } from '../../cluster/plan/step.ts'
+import { removeDurationUnit } from '../../cluster/cluster-settings.ts'
 
 export type ParsedChangeBody = v.InferOutput<typeof requestSchemas.change>
 
@@ -91,7 +92,11 @@ export function toRingChange(
     case 'drop':
       return { kind: 'drop', name: change.keyspace }
     case 'configure':
-      return { kind: 'configure', name: change.name, value: change.value }
+      return {
+        kind: 'configure',
+        name: change.name,
+        value: removeDurationUnit(change.name, change.value),
+      }
     case 'upgrade':
       return { kind: 'upgrade', features: change.features ?? MAX_FEATURE_LEVEL }
   }

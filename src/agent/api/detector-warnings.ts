@@ -3,7 +3,7 @@ import { formatList } from '../../base/format-list.ts'
 import type { RingChange } from '../../cluster/change-request.ts'
 import { isDetectorSetting, parseDetectorOverrides } from '../../cluster/detector-overrides.ts'
 import type { RingRecord } from '../../cluster/record/record.ts'
-import type { DetectorSettings } from '../../gossip/detector/detector-settings.ts'
+import { detectorSettings, type DetectorSettings } from '../../gossip/detector/detector-settings.ts'
 import { isLiveMember } from '../../gossip/member-status.ts'
 import { learnsRing } from '../../gossip/role.ts'
 import { findSettingConflicts } from '../../gossip/setting-conflicts.ts'
@@ -35,7 +35,12 @@ export function warnOfDetectorChange(
     wanted === undefined
       ? describeOwnValues(name, followers)
       : [
-          ...warnOfHigherValues(name, wanted, followers),
+          ...describeReplacedValues(
+            name,
+            wanted,
+            parseDetectorOverrides(record.config)[name],
+            followers,
+          ),
           ...warnOfOthers(
             name,
             live.filter((member) => !learnsRing(member)),
@@ -63,20 +68,38 @@ function warnOfConflicts(
   )
 }
 
-function warnOfHigherValues(
+/**
+ * Names the values in force that a new one replaces. The change itself shows a stored one, so that
+ * needs a warning only if it is lowered.
+ *
+ * @param stored the cluster-wide value so far. Without one, each agent has its own in force
+ */
+function describeReplacedValues(
   name: SettingName,
   wanted: number,
+  stored: number | undefined,
   agents: readonly MemberView[],
 ): DetectorWarning[] {
-  const getGiven = (agent: MemberView): number =>
-    Number(findMemberSettings(agent)?.changed[name] ?? -Infinity)
-  return [...Map.groupBy(agents, getGiven)]
-    .filter(([own]) => own > wanted)
-    .map(([own, group]) => ({
-      code: 'setting-lowered',
-      what: `${wanted} is less tolerant than the ${name} of ${own} that it overrides on ${formatList(toNames(group))}`,
-      nodes: toNames(group),
-    }))
+  const format = (value: number): string => `${value} ${detectorSettings[name].unit}`.trim()
+  const getInForce = (agent: MemberView): number | undefined => {
+    const own = findMemberSettings(agent)
+    return stored ?? (own && toGossipSettings(own)[name])
+  }
+  return [...Map.groupBy(agents, getInForce)].flatMap(([inForce, group]): DetectorWarning[] => {
+    if (inForce === undefined || inForce === wanted) return []
+    const nodes = toNames(group)
+    const replaced = `the ${name} of ${format(inForce)} that is in force on ${formatList(nodes)}`
+    if (inForce > wanted)
+      return [
+        {
+          code: 'setting-lowered',
+          what: `${format(wanted)} is less tolerant than ${replaced}`,
+          nodes,
+        },
+      ]
+    const what = `${format(wanted)} overrides ${replaced}`
+    return stored === undefined ? [{ code: 'own-values', what, nodes }] : []
+  })
 }
 
 function warnOfOthers(name: SettingName, others: readonly MemberView[]): DetectorWarning[] {

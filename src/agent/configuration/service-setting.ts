@@ -7,6 +7,7 @@ import * as v from 'valibot'
 import { joinAddress } from '../../base/address.ts'
 import { requestSchemas, type ServiceDefinition } from '../../client/request-schemas.ts'
 import { scanOptions } from './service-syntax.ts'
+import { convertDuration } from '../../base/quantity.ts'
 
 /**
  * A service and its health check. Only the agent's settings may specify a `command`, never an API
@@ -51,7 +52,8 @@ export function parseServiceSetting(text: string): ServiceSetting | string {
     else if (key === 'command') command = getShellCommand(source, value)
     else if (key.startsWith('text.')) texts.set(key.slice('text.'.length), value)
     else if (key === 'http' || key === 'https') fields[key] = value
-    else if (key === 'every' || key === 'heartbeat') fields[key] = Number(value)
+    else if (key === 'every' || key === 'heartbeat')
+      fields[key] = convertDuration(value, 's') ?? Number(value)
     else
       return `unknown service option ${JSON.stringify(source)}; valid options are ${VALID_OPTIONS}`
   }

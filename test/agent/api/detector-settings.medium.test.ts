@@ -6,6 +6,7 @@ import type { Agent } from '../../../src/compose/agent.ts'
 import { FakeContext } from '../../cli/fake-context.ts'
 import { until } from '../../harness/until.ts'
 import { setUpAgentFixture } from '../agent-fixture.ts'
+import { Client } from '../../../src/client/client.ts'
 
 const { start } = setUpAgentFixture({ api: '127.0.0.1:0', expect: 1, proposerDelay: 100 })
 
@@ -40,6 +41,25 @@ test('a value is listed only while it is set, and info has it beside the own one
   const { result } = await run(agent, 'info')
   expect(result).toMatchObject({ settings: { phiThreshold: 12 } })
   expect(result).not.toHaveProperty('overriddenSettings')
+})
+
+test('the command, the API and the library convert a unit, but not in a custom setting', async () => {
+  const agent = await startRing({})
+  const client = new Client({ agents: agent.api })
+  expect(await run(agent, 'config set phiAcceptablePause 25s --wait')).toMatchObject({ code: 0 })
+  await client.change({ kind: 'configure', name: 'autoReplaceAfter', value: '1.5 h' })
+  agent.command({
+    kind: 'intend',
+    change: { kind: 'configure', name: 'rebalancePause', value: '2min' },
+  })
+  await client.change({ kind: 'configure', name: 'app.pause', value: '25s' })
+  await until(() => agent.settings()['app.pause'] === '25s')
+  const { settings } = await client.config()
+  expect(Object.fromEntries(settings.map(({ name, value }) => [name, value]))).toMatchObject({
+    phiAcceptablePause: 25_000,
+    autoReplaceAfter: 5400,
+    rebalancePause: 120,
+  })
 })
 
 test('the log names an overridden value once, and only if the agent was given another', async () => {

@@ -30,21 +30,34 @@ test('only gossip-only members that run keep their own value', () => {
     createMember('library', { role: 'gossip-only', gossipOnly: true }),
     createMember('dead', { role: 'gossip-only', gossipOnly: true, liveness: 'down' }),
   ]
-  expect(warn(threshold('12'), members)).toEqual([['setting-not-followed', 'library']])
+  expect(warn(threshold('12'), members)).toEqual([
+    ['own-values', 'n1', 'web'],
+    ['setting-not-followed', 'library'],
+  ])
 })
 
-test('a value below one that an agent was given is a warning, and one below the default is none', () => {
+test('a new value is compared with the one in force: the stored one, or else each own one', () => {
   const members = [createAgent('n1'), createAgent('n2', { phiThreshold: 12 })]
-  expect(warn(threshold('12'), members)).toEqual([])
-  expect(warn(threshold('6'), members)).toEqual([['setting-lowered', 'n2']])
+  expect(warn(threshold('12'), members)).toEqual([['own-values', 'n1']])
+  expect(warn(threshold('6'), members)).toEqual([
+    ['setting-lowered', 'n1'],
+    ['setting-lowered', 'n2'],
+  ])
+  expect(warn(threshold('13'), members, [threshold('14')])).toEqual([
+    ['setting-lowered', 'n1', 'n2'],
+  ])
+  expect(warn(threshold('10'), members, [threshold('9')])).toEqual([])
 })
 
 test('a conflict takes the stored values into account, and names the agents that would have it', () => {
   const members = [createAgent('n1'), createAgent('n2', { suspicionFactor: 10 })]
   const noPause = { name: 'phiAcceptablePause', value: '0' }
-  expect(warn(noPause, members)).toEqual([])
+  const lowered = ['setting-lowered', 'n1', 'n2']
+  expect(warn(noPause, members)).toEqual([lowered])
   expect(warn(noPause, members, [threshold('1')])).toContainEqual(['setting-conflict', 'n1'])
-  expect(warn(noPause, members, [threshold('1')]).flat()).not.toContain('n2')
+  expect(warn(noPause, members, [threshold('1')]).filter((each) => each.includes('n2'))).toEqual([
+    lowered,
+  ])
 })
 
 test('a reset names the own values, and another setting has no warning', () => {

@@ -216,10 +216,13 @@ test('config lists a value only while it is set, and warns of what a change does
   }
   const isListed = async () =>
     (await murmur('config get --json')).out.includes('"name": "phiThreshold"')
-  expect(await change('set phiThreshold 12 --dry-run')).toMatchObject([
-    { code: 'setting-lowered', nodes: ['n2'] },
-    { code: 'setting-not-followed', nodes: ['library'] },
-  ])
+  expect(await change('set phiThreshold 12 --dry-run')).toEqual(
+    expect.arrayContaining([
+      expect.objectContaining({ code: 'setting-lowered', nodes: ['n2'] }),
+      expect.objectContaining({ code: 'own-values' }),
+      expect.objectContaining({ code: 'setting-not-followed', nodes: ['library'] }),
+    ]),
+  )
   expect(await isListed()).toBe(false)
   await change('set phi-threshold 1')
   expect(await isListed()).toBe(true)

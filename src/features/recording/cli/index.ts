@@ -3,6 +3,7 @@ import { InvalidArgumentError, type Command } from 'commander'
 import type { ReplayFlags } from '../../../../simulations/replay/flags.ts'
 import type { CommandContext } from '../../../cli/command-context.ts'
 import type { FeatureCommands } from '../../../cli/feature-commands.ts'
+import { parseQuantity } from '../../../base/quantity.ts'
 
 const NOTES = `
 Create a recording with murmur agent --record FILE. FILE is the newest segment; FILE.1, FILE.2 and
@@ -37,8 +38,8 @@ function addReplayCommand(program: Command, context: CommandContext): void {
 }
 
 export function parseReplayTime(text: string): ReplayFlags['until'] {
-  const seconds = /^\+(\d+(?:\.\d+)?)s?$/.exec(text)?.[1]
-  if (seconds !== undefined) return { kind: 'after', millis: Number(seconds) * 1000 }
+  const seconds = /^\+\d/.test(text) ? parseQuantity(text.slice(1), 's') : undefined
+  if (seconds !== undefined) return { kind: 'after', millis: seconds * 1000 }
   // A bare date would be parsed as UTC rather than local time.
   const time = /^\d{4}-\d\d-\d\d$/.test(text) ? `${text}T00:00` : text
   const wall = /^\d{4}-\d\d-\d\d/.test(time) ? Date.parse(time) : NaN
