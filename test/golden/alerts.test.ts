@@ -57,6 +57,8 @@ const DELAYS: ReadonlyMap<string, string> = new Map(
     'ranges.unavailable': '1m',
     'keyspace.few-nodes': '1h',
     'node.down': '2m',
+    // A tolerated silence is usually over within minutes.
+    'member.silent': '1m',
     // The finding needs three incidents, and may last only a short time after the third.
     'node.unstable': '0s',
     'datacenter.down': '2m',

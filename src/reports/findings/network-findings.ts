@@ -292,6 +292,27 @@ export const NETWORK_FINDINGS = {
     },
   }),
 
+  'member.silent': defineFinding<
+    NodeEvidence & { readonly toleratedSeconds: number; readonly setting: string }
+  >({
+    summary: 'a member does not respond, but is not marked down yet',
+    critical: false,
+    cause: ({ node, toleratedSeconds, setting: name }) =>
+      `${node} has not responded for several seconds. Because of ${name}, it is marked down only after about ${toleratedSeconds} s`,
+    impact: 'Until then, requests may still go to it, and its services stay in DNS.',
+    steps: ({ node }) => [
+      msg`Check that the host of ${node} is running and reachable`,
+      msg`Run ${command('explain', node)} to see how long its silence is tolerated, and why`,
+    ],
+    runbook: {
+      examples: [{ node: 'n3', toleratedSeconds: 60, setting: 'phiAcceptablePause' }],
+      background:
+        'The finding begins once a member has been suspected for 5 s, and ends when it responds or ' +
+        'is marked down. If that takes too long, [tune the detector](detection.md#tune-the-detector).',
+      check: '`murmur status` shows the member as suspected.',
+    },
+  }),
+
   'link.broken': defineFinding<{
     /** The links with the fewest relays. */
     readonly links: readonly BrokenLinkEvidence[]

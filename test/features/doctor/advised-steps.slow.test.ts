@@ -353,6 +353,7 @@ const CASES_BY_FINDING: Readonly<
   'member.unreached': 'manual',
   'cluster.overloaded': 'manual',
   'member.suspected': 'manual',
+  'member.silent': 'manual',
   'node.stalled': 'manual',
   'node.unstable': 'manual',
   'log.unwritable': 'manual',

@@ -53,6 +53,7 @@ export const FINDING_RULES: Readonly<Record<string, WarningRule>> = {
   'node.unstable': INSTABILITY,
   'node.stalled': { ...INSTABILITY, causes: ['pause'] },
   'member.suspected': INSTABILITY,
+  'member.silent': { ...FAULT, causes: [...ABSENCES, 'flaky link'] },
   'link.broken': { causes: ['flaky link'], lingers: 'detection' },
 }
 

@@ -21,7 +21,7 @@ const INSTABILITY_CODES = ['node.unstable', 'member.suspected', 'node.stalled']
 const PASSING_CODES = [...INSTABILITY_CODES, 'link.broken', 'disk.failing', 'store.down']
 /** Only a member that is away or lacks its data justifies these. Other findings can need an operator. */
 const ABSENCE_CODES = [
-  ...['node.down', 'datacenter.down', 'node.expiring', 'node.behind'],
+  ...['member.silent', 'node.down', 'datacenter.down', 'node.expiring', 'node.behind'],
   ...['ring.frozen', 'locks.frozen', 'voters.few', 'record.doubted', 'movement.waits'],
   ...['ranges.degraded', 'ranges.unavailable', 'rows.unconfirmed'],
 ]

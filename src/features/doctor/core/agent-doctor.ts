@@ -8,6 +8,7 @@ import { diagnose } from './doctor.ts'
 import type { LocalKeyring } from './encryption-findings.ts'
 import { OverloadTracker } from './overload-tracker.ts'
 import { ProgressTracker } from './progress-tracker.ts'
+import { checkSilentMembers } from './silent-members.ts'
 
 export const PROGRESS_SAMPLE_INTERVAL_MS: Millis = 10_000
 
@@ -28,6 +29,7 @@ export class AgentDoctor {
     return [
       ...diagnose(view, ring, now.wall, progress, keyring),
       ...checkUnstableMembers(view, observations, now.wall),
+      ...checkSilentMembers(view, now.wall),
       ...this.overload.listFindings(),
     ]
   }

@@ -47,6 +47,7 @@ const FINDINGS_TESTED_ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>
   'test/cluster/simulated/change-preview.medium.test.ts': ['policy.waits'],
   'test/features/doctor/data-balance.medium.test.ts': ['data.uneven'],
   'test/features/doctor/uneven-settings.medium.test.ts': ['settings.uneven'],
+  'test/features/doctor/silent-members.medium.test.ts': ['member.silent'],
   'test/features/doctor/overload.medium.test.ts': ['cluster.overloaded'],
   'test/gossip/simulated/clocks.medium.test.ts': ['clock.differs'],
   'test/features/kv/agent/corrupt-rows.medium.test.ts': ['copy.waits'],

@@ -1,0 +1,33 @@
+import { expect, test } from '@jest/globals'
+import { listHostFindings } from '../../../simulations/swarm/ring/simulated-parts/virtual-agent.ts'
+import { AssembledCluster } from '../../agent/assembled-cluster.ts'
+
+test('a silent member is a warning until it responds or is down, and a brief silence is none', async () => {
+  const { world } = await AssembledCluster.form(3)
+  const first = world.host('n1')
+  const change = { kind: 'configure', name: 'phiAcceptablePause', value: '60s' } as const
+  world.sendCommand(first, { kind: 'intend', change })
+  /** Returns the findings that n1 has at any time, by their code and node. */
+  const watch = async (seconds: number) => {
+    const seen = new Map<string, unknown>()
+    for (let elapsed = 0; elapsed < seconds; elapsed++) {
+      await world.runAsync(1000)
+      for (const finding of listHostFindings(first))
+        if (finding.code === 'member.silent') seen.set(finding.what, finding)
+    }
+    return [...seen.values()]
+  }
+  expect(await watch(10)).toEqual([])
+  world.stall(world.host('n3'), 3000)
+  expect(await watch(10)).toEqual([])
+
+  world.stall(world.host('n3'), 20_000)
+  const evidence = { node: 'n3', setting: 'phiAcceptablePause', toleratedSeconds: 60 }
+  expect(await watch(25)).toMatchObject([{ grave: false, evidence }])
+  expect(await watch(5)).toEqual([])
+
+  world.stall(world.host('n3'), 600_000)
+  await watch(80)
+  expect(await watch(1)).toEqual([])
+  expect(listHostFindings(first).map(({ code }) => code)).toContain('node.down')
+})
