@@ -1,7 +1,9 @@
 /** Tests single runs of HTTP checks, and the restriction on the hosts that they may reach. */
 import { afterEach, expect, test } from '@jest/globals'
 import { createServer, type Server } from 'node:http'
+import { createServer as createHttpsServer } from 'node:https'
 import { createServer as createTcpServer } from 'node:net'
+import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { CheckTargets } from '../../../src/features/services/agent/check-targets.ts'
 import { checkHttp, type ProbeOptions } from '../../../src/features/services/agent/probes.ts'
 import {
@@ -9,6 +11,7 @@ import {
   type HttpProbe,
 } from '../../../src/features/services/agent/registration.ts'
 import { TEST_TIMEOUT_MS } from '../../harness/until.ts'
+import { initialPem } from '../security/api/certificates.ts'
 import { createHostNetwork, FOREIGN_ADDRESS } from './host-network.ts'
 import { listen } from './servers.ts'
 
@@ -109,4 +112,21 @@ test('a redirect reaches another host only in checkNetworks, and without credent
     [first, first],
     [{ authorization: undefined }],
   ])
+})
+
+test("a check's server name may be an IP address, which the certificate must list", async () => {
+  const server = createHttpsServer(initialPem, (_, response) => response.end())
+  servers.push(server)
+  const port = await listen(server)
+  const getStatus = async (serverName: string) =>
+    (await check(`https://127.0.0.1:${port}/`, { serverName, verifiesCertificate: true })).status
+  const trusted = getCACertificates()
+  setDefaultCACertificates([initialPem.cert])
+  try {
+    const names = ['127.0.0.1', 'localhost', '127.0.0.2', 'other.test']
+    const statuses = await Promise.all(names.map(getStatus))
+    expect(statuses).toEqual(['passing', 'passing', 'critical', 'critical'])
+  } finally {
+    setDefaultCACertificates(trusted)
+  }
 })

@@ -80,7 +80,7 @@ export async function serveTopKeys(
     ...total,
     keys: keys.map((each) => ({
       keyspace: each.keyspace,
-      key: new TextDecoder().decode(each.key),
+      key: new TextDecoder('utf-8', { ignoreBOM: true }).decode(each.key),
       ...each.usage,
       share: each.usage[by] / total[by],
       replicas: listReplicaNames(each, record),

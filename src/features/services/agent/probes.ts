@@ -4,7 +4,8 @@ import type { LookupAddress } from 'node:dns'
 import { once } from 'node:events'
 import { request as requestHttp, type IncomingMessage } from 'node:http'
 import { request as requestHttps, type RequestOptions } from 'node:https'
-import { connect } from 'node:net'
+import { connect, isIP } from 'node:net'
+import { checkServerIdentity } from 'node:tls'
 import { joinAddress } from '../../../base/address.ts'
 import type { Millis } from '../../../base/machine.ts'
 import { stripUrl } from '../../../base/secrets.ts'
@@ -101,7 +102,7 @@ function sendRequest(
       ),
       ...(body !== '' && { 'content-length': Buffer.byteLength(body) }),
     },
-    ...(serverName !== undefined && { servername: serverName }),
+    ...(serverName !== undefined && getIdentityOptions(serverName)),
   }
   const [first] = addresses ?? []
   if (addresses !== undefined && first !== undefined)
@@ -118,6 +119,15 @@ function sendRequest(
       })
     request.on('error', reject).on('response', resolve).end(body)
   })
+}
+
+/** TLS sends no IP address as the server's name (RFC 6066), but a certificate may list one. */
+function getIdentityOptions(serverName: string): RequestOptions {
+  if (isIP(serverName) === 0) return { servername: serverName }
+  return {
+    servername: '',
+    checkServerIdentity: (_host, certificate) => checkServerIdentity(serverName, certificate),
+  }
 }
 
 function readResponseStart(response: IncomingMessage): Promise<string> {

@@ -117,7 +117,7 @@ test('one large value leads by bytes, a written key by writes, and a keyspace co
     while (!state.isDone)
       await Promise.all([
         client.get('files', 'large'),
-        client.put('shop', 'counter', '123'),
+        client.put('shop', '\uFEFFcounter', '123'),
         client.batch('shop', { get: Array.from({ length: 50 }, () => 'hot') }),
       ])
   }
@@ -135,9 +135,9 @@ test('one large value leads by bytes, a written key by writes, and a keyspace co
   expect(large.share).toBe((large.requests * bytes) / (byBytes.bytes ?? 0))
   const { writes = 0 } = byWrites
   expect(byWrites.keys).toMatchObject([
-    { key: 'counter', share: 1, reads: 0, writes, bytes: 10 * writes },
+    { key: '\uFEFFcounter', share: 1, reads: 0, writes, bytes: 13 * writes },
   ])
-  expect(ofShop.keys.map(({ key }) => key)).toEqual(['hot', 'counter'])
+  expect(ofShop.keys.map(({ key }) => key)).toEqual(['hot', '\uFEFFcounter'])
   expect(ofShop.keys.reduce((sum, { requests }) => sum + requests, 0)).toBe(ofShop.requests)
   expect(byRequests.keys[0]?.key).toBe('hot')
 })
