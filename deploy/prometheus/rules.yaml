@@ -323,6 +323,14 @@ groups:
           runbook: docs/runbook.md#membersuspected
           agents: '{{ $value }}'
 
+      - alert: member.silent
+        expr: count by (cluster, node, severity) (murmur_findings{code="member.silent"})
+        for: 1m
+        annotations:
+          summary: '{{ with $labels.node }}{{ . }}: {{ end }}a member does not respond, but is not marked down yet'
+          runbook: docs/runbook.md#membersilent
+          agents: '{{ $value }}'
+
       - alert: link.broken
         expr: count by (cluster, node, severity) (murmur_findings{code="link.broken"})
         for: 1m
