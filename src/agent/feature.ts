@@ -191,6 +191,8 @@ export interface DiagnosisContext {
   readonly ring: RingView
   /** The findings of the features that come earlier in the list. */
   readonly found: readonly Finding<string>[]
+  /** Whether only findings that a node is absent or suspected are needed. Others may be left out. */
+  readonly onlyPresence?: boolean
 }
 
 /** Provided by the feature that stores this node's rows. */

@@ -19,7 +19,9 @@ export function serveExplanation(reference: string, sources: AgentSources) {
   const { name, hostId } = subject
   const view = sources.view()
   // A finding with a host ID may be about another node with the same name.
-  const nodeFindings = collectFindings(sources, view).filter(
+  const nodeFindings = collectFindings(sources, view, sources.ring(), {
+    onlyPresence: true,
+  }).filter(
     ({ node, evidence }) =>
       node === name && (!('hostId' in evidence) || evidence.hostId === hostId),
   )

@@ -30,12 +30,15 @@ export const feature: Feature<DoctorState> = {
 
   routes: (sources) => [{ handlers: { 'GET /v1/doctor': () => createDoctorReport(sources) } }],
 
-  findings(sources, { view, ring }) {
+  findings(sources, { view, ring, onlyPresence = false }) {
     const { doctor = new AgentDoctor(), clock = machineClock } =
       sources.features.find(feature) ?? {}
     const now = { wall: clock.wall(), monotonic: clock.now() }
     return [
-      ...doctor.listFindings(view, ring, sources, now, { hasManagedKeyring: sources.ownKeys }),
+      ...doctor.listFindings(view, ring, sources, now, {
+        hasManagedKeyring: sources.ownKeys,
+        onlyPresence,
+      }),
       ...checkUnevenSettings(view, ring),
     ]
   },

@@ -4,8 +4,7 @@ import type { GossipView } from '../../../gossip/view.ts'
 import type { Finding } from '../../../reports/finding.ts'
 import type { RingView } from '../../../reports/ring-view.ts'
 import { checkUnstableMembers, type MemberObservations } from '../../../reports/suspected.ts'
-import { diagnose } from './doctor.ts'
-import type { LocalKeyring } from './encryption-findings.ts'
+import { diagnose, type DiagnosisOptions } from './doctor.ts'
 import { OverloadTracker } from './overload-tracker.ts'
 import { ProgressTracker } from './progress-tracker.ts'
 import { checkSilentMembers } from './silent-members.ts'
@@ -23,11 +22,11 @@ export class AgentDoctor {
     ring: RingView,
     observations: MemberObservations,
     now: { readonly wall: WallMillis; readonly monotonic: MonotonicMillis },
-    keyring?: LocalKeyring,
+    options?: DiagnosisOptions,
   ): Finding<string>[] {
     const progress = this.progress.observe(ring, () => view, now.monotonic)
     return [
-      ...diagnose(view, ring, now.wall, progress, keyring),
+      ...diagnose(view, ring, now.wall, progress, options),
       ...checkUnstableMembers(view, observations, now.wall),
       ...checkSilentMembers(view, now.wall),
       ...this.overload.listFindings(),
