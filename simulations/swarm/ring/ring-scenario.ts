@@ -112,6 +112,14 @@ export type RingAction =
       readonly replaces?: string
     }
 
+/** An action that `performAction` executes at once. */
+export type ScriptedAction = Exclude<
+  RingAction,
+  | RowFault
+  | TimedPathFault
+  | { kind: 'mid-move crash' | 'trap' | 'late return' | 'graceful restart' | 'await stage' }
+>
+
 export interface RingStep {
   readonly at: Millis
   readonly action: RingAction
@@ -247,6 +255,13 @@ export interface RingScenario {
    * with the next fault.
    */
   readonly finalRowFaults?: readonly RowFault[]
+  /** After those, this node stops, the action requests a movement, and the node starts from a backup. */
+  readonly restoreBeforeMove?: {
+    readonly node: string
+    readonly action: ScriptedAction
+    /** Whether repair makes no progress until the movement has ended, as with very many rows. */
+    readonly holdsRepair: boolean
+  }
   /** Initial members that support only the previous release's feature level until the given time. */
   readonly olderBuilds?: readonly { readonly name: string; readonly until: Millis }[]
 }
@@ -270,15 +285,7 @@ const OPERATOR_CHANGE_KINDS: ReadonlySet<string> = new Set<RingChange['kind']>([
 ])
 
 /** Executes a scenario action now. `Traps`, `PathFaults` and `applyRowFault` handle the remaining kinds. */
-export function performAction(
-  world: World,
-  action: Exclude<
-    RingAction,
-    | RowFault
-    | TimedPathFault
-    | { kind: 'mid-move crash' | 'trap' | 'late return' | 'graceful restart' | 'await stage' }
-  >,
-): void {
+export function performAction(world: World, action: ScriptedAction): void {
   switch (action.kind) {
     case 'request': {
       const host = world.host(action.by)

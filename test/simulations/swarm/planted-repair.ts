@@ -6,6 +6,7 @@ import type { PlantedBug } from './planted.ts'
 import {
   hasDelayedWrites,
   movesDuringRepair,
+  restoresBeforeMove,
   restoresDiskDuringRepair,
   usesDefaults,
 } from './scenario-filters.ts'
@@ -72,8 +73,16 @@ export const replicaRepairBugs: readonly PlantedBug[] = [
     bug: 'a stream treats a row as deleted if one of its sources has lost it',
     seed: 5,
     file: 'features/kv/core/streaming/disputed-rows.ts',
-    right: `: judgeStreamedRow(getWatermarkTime(newest), evidence)`,
+    right: `: judgeStreamedRow(getWatermarkTime(newest), evidence, isPair)`,
     wrong: `: 'deleted'`,
+  },
+  {
+    bug: 'a stream trusts one of two replicas',
+    seed: 1070,
+    scenarioFilter: restoresBeforeMove,
+    file: 'features/kv/core/streaming/range-transfer.ts',
+    right: `if (onlyIfAhead && !(await this.isAhead(watermarks))) continue`,
+    wrong: `if (onlyIfAhead) continue`,
   },
   {
     bug: 'repair reports missing rows on every replica of a segment',

@@ -171,6 +171,10 @@ export const hasManyRows: ScenarioFilter = ({ load, engine }) =>
 export const hasDelayedWrites: ScenarioFilter = ({ links }) =>
   links.some(({ from }) => from !== undefined)
 
+/** A range movement starts from a restored disk. */
+export const restoresBeforeMove: ScenarioFilter = ({ restoreBeforeMove }) =>
+  restoreBeforeMove !== undefined
+
 /** A node returns while another one stays dead. */
 export const hasPermanentlyDeadNode: ScenarioFilter = ({ deadNode }) => deadNode !== undefined
 

@@ -11,7 +11,9 @@ import {
   checkRepairAfterReturn,
   writePast,
 } from './repair-schedule-checks.ts'
+import { runRecoveryPhase } from '../recovery-phase.ts'
 import type { RingCluster } from '../ring-cluster.ts'
+import { performAction, type RingScenario } from '../ring-scenario.ts'
 import { correctClocks } from '../simulated-parts/operator-cleanup.ts'
 import type { RingOperator } from '../simulated-parts/ring-operator.ts'
 import { applyRowFault, type RowFault } from '../simulated-parts/row-faults.ts'
@@ -29,6 +31,9 @@ const MAX_REPAIR_ROUND_MS: Millis = 30_000
 /** The fault that follows a disk hang is injected after this fraction of the hang. */
 const HANG_OVERLAP_AT = 0.75
 
+/** Long enough for the others to see a node down or up, and for a request to reach them. */
+const DOWNTIME_MS: Millis = 5000
+
 /** A restart is the cheapest to simulate. */
 const OCCASIONS = ['restart', 'restart', 'restart', 'return', 'routine'] as const
 
@@ -42,10 +47,11 @@ export async function checkRepair(
   // Late messages must not resurrect deleted rows.
   await cluster.idle(lastDuplicateAt - cluster.world.now)
   if (!(await checkReplicasConverge(cluster, operator))) return
-  const { finalRowFaults } = cluster.scenario
-  if (finalRowFaults === undefined) return
-  if (await backUpAndMutateRows(cluster, operator))
-    await checkRowFaultsRepaired(cluster, operator, finalRowFaults)
+  const { finalRowFaults, restoreBeforeMove } = cluster.scenario
+  if (finalRowFaults === undefined || !(await backUpAndMutateRows(cluster, operator))) return
+  await checkRowFaultsRepaired(cluster, operator, finalRowFaults)
+  if (restoreBeforeMove !== undefined)
+    await checkRestoreBeforeMove(cluster, operator, restoreBeforeMove)
 }
 
 /**
@@ -177,6 +183,29 @@ async function checkRowFaultsRepaired(
   // A replica that has found its disk stale rejects requests until all its segments are repaired.
   if (await checkAllRowsReadable(cluster, 'ALL', REPAIR_TIMEOUT_MS))
     await checkFaultRepaired(cluster, operator, restore)
+}
+
+/** The movement waits for the node, and so races with the repair that would find its disk stale. */
+async function checkRestoreBeforeMove(
+  cluster: RingCluster,
+  operator: RingOperator,
+  { node, action, holdsRepair }: NonNullable<RingScenario['restoreBeforeMove']>,
+): Promise<void> {
+  const { world, checks } = cluster
+  await cluster.idle(MAX_REPAIR_ROUND_MS)
+  world.crash(world.host(node))
+  await cluster.advance(DOWNTIME_MS)
+  performAction(world, action)
+  await cluster.advance(DOWNTIME_MS)
+  cluster.isRepairHeld = holdsRepair
+  const restore = { kind: 'restore rows', node } as const
+  applyRowFault(world, checks, restore)
+  await cluster.advance(DOWNTIME_MS)
+  const recovery = await runRecoveryPhase(cluster, operator)
+  cluster.isRepairHeld = false
+  if (recovery.kind !== 'converged') return
+  if (await checkFaultRepaired(cluster, operator, restore))
+    await checkAllRowsReadable(cluster, 'QUORUM')
 }
 
 /** A resurrected row is deleted by a tombstone that only its replica keeps, until one more pass. */

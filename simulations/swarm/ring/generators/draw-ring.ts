@@ -25,6 +25,7 @@ import { withPrelude } from './draw-prelude.ts'
 import { drawRemoval, isRemovalSeed } from './draw-removal.ts'
 import { withRemoteStreaming } from './draw-remote-streaming.ts'
 import { withRepair } from './draw-repair.ts'
+import { drawRestoredDisk, isRestoredDiskSeed } from './draw-restored-disk.ts'
 import { withOperationalFaults } from './draw-operational-faults.ts'
 import { withLateWrites } from './draw-late-writes.ts'
 import { withLongSpans } from './draw-long-spans.ts'
@@ -68,6 +69,7 @@ function drawWithDefaultThresholds(seed: number): RingScenario {
   if (isDrillSeed(seed)) return drawDrill(seed)
   const outage = findOutageOfSeed(seed)
   if (outage !== undefined) return drawOutageScenario(seed, outage)
+  if (isRestoredDiskSeed(seed)) return drawRestoredDisk(seed)
   const random = Random.from(seed).fork('ring scenario')
   const requestScenario = pickRequestScenario(random.fork('wishes'))
   if (requestScenario !== undefined) return drawRequestScenario(seed, requestScenario)

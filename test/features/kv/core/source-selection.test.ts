@@ -110,6 +110,31 @@ test('a live replica that cannot serve rows is used only if the others are not e
   expect(selectWithout('c', 'b')).toEqual({ kind: 'stream', hostId: 'c' })
 })
 
+test.each([
+  { state: 'serving', isLost: false, next: 'stream' },
+  { state: 'unconfirmed', isLost: false, next: 'stream' },
+  { state: 'unknown', isLost: false, next: 'wait' },
+  { state: 'unknown', isLost: true, next: 'complete' },
+  { state: 'lost-rows', isLost: false, next: 'complete' },
+  { state: 'non-voting', isLost: false, next: 'complete' },
+] as const)(
+  'after one of two replicas comes $next if the other is $state, and lost for good: $isLost',
+  ({ state, isLost, next }) => {
+    const range = { left: MIN_TOKEN, right: MIN_TOKEN }
+    const pair = { source: 'c', others: ['a'], quorums: [{ of: ['c', 'a'], needed: 2 }] }
+    const selector = new SourceSelector({ ...pair, keyspace: 'shop', range, share: 1 })
+    selector.markCompleted('c')
+    const { kind } = selector.next({
+      isDown: () => state === 'unknown',
+      canServeRows: () => state === 'serving',
+      hasKeyspace: () => true,
+      getReplicaState: () => state,
+      isLostForGood: () => isLost,
+    })
+    expect(kind).toBe(next)
+  },
+)
+
 test('streaming of a dropped keyspace completes without waiting for sources', () => {
   const range = { left: MIN_TOKEN, right: MIN_TOKEN }
   const selector = new SourceSelector({ ...task, keyspace: 'shop', range, share: 1 })

@@ -1,5 +1,5 @@
 /** Tests what a stream does with a row that one old replica has and another lacks. */
-import { expect, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
 import { assertDefined } from '../../../../src/base/assert.ts'
 import type { Entry } from '../../../../src/base/storage.ts'
 import { getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.ts'
@@ -12,6 +12,7 @@ import {
   alterReplication,
   changeRing,
   filterReplicated,
+  joinNodes,
   listStreamingTargets,
   storeRows,
   streamTo,
@@ -36,8 +37,9 @@ async function startWithFault(
   history: 'lost' | 'deleted',
   faulty: string,
   sizes: Record<string, number> = { dc1: 3, dc2: 3 },
+  factor = 3,
 ) {
-  const cluster = await startWithRowServices(sizes, { dc1: 3 })
+  const cluster = await startWithRowServices(sizes, { dc1: factor })
   const replicas = cluster.names.filter((name) => cluster.getNode(name).dc === 'dc1')
   const rows = createRows(30, 100, WRITTEN_AT, cluster.keyspace)
   const holders = history === 'lost' ? replicas.filter((name) => name !== faulty) : [faulty]
@@ -127,3 +129,67 @@ test.each(DC1)(
     }
   },
 )
+
+const PAIR = ['n1', 'n2']
+
+test.each(PAIR.flatMap((faulty) => [0, 10].map((lead) => ({ faulty, lead }))))(
+  'a join copies no deleted row from $faulty, one of two replicas, whose write barrier leads by $lead',
+  async ({ faulty, lead }) => {
+    const { cluster } = await startWithFault('deleted', faulty, { dc1: 2 }, 2)
+    if (lead > 0)
+      await cluster.getNode(faulty).store.updateWatermarks([ALL_ROWS], (current) => {
+        return { ...current, writeBarrier: REPAIRED_AT + lead }
+      })
+    await joinNodes(cluster, ['n3@dc1/rack1'])
+    expect(await streamTo(cluster, ['n3'])).toBe(true)
+    await expectRows(cluster, 'n3', [])
+  },
+)
+
+test('a replica that remains after the factor is lowered keeps no deleted row', async () => {
+  const { cluster } = await startWithFault('deleted', 'n1', { dc1: 3 })
+  alterReplication(cluster, { dc1: 2 })
+  expect(await streamTo(cluster, listStreamingTargets(cluster))).toBe(true)
+  const remaining = (await cluster.getNode('n1').readRows()).filter(({ key }) => {
+    const plan = getReplicaPlan(cluster.ring.record, assertDefined(decodeRowLocation(key), 'a row'))
+    return plan?.writes.at(-1)?.members.some(({ id }) => id === hostIdFor('n1'))
+  })
+  expect(remaining).toEqual([])
+})
+
+/** Each range of the new node n3 comes from n1, and n2 is its other replica. */
+async function startReplacingOneOfTwo() {
+  const cluster = await startWithRowServices({ dc1: 1, dc2: 1 }, { dc1: 1, dc2: 1 })
+  const rows = createRows(30, 100, WRITTEN_AT, cluster.keyspace)
+  await storeRows(cluster, PAIR, rows)
+  for (const name of PAIR) await setWatermarks(cluster, name, REPAIRED_AT)
+  await joinNodes(cluster, ['n3@dc1/rack1'])
+  return { cluster, rows }
+}
+
+test('the second of two replicas reads no rows for a stream if its watermarks agree', async () => {
+  const { cluster, rows } = await startReplacingOneOfTwo()
+  const scan = jest.spyOn(cluster.getNode('n2').storage, 'scan')
+  expect(await streamTo(cluster, ['n3'])).toBe(true)
+  expect(scan).not.toHaveBeenCalled()
+  await expectRows(cluster, 'n3', rows)
+})
+
+test('a stream waits for the second of two replicas until it is back', async () => {
+  const { cluster, rows } = await startReplacingOneOfTwo()
+  cluster.gossip.down.add('n2')
+  expect(await streamTo(cluster, ['n3'], 30_000)).toBe(false)
+  cluster.gossip.down.clear()
+  expect(await streamTo(cluster, ['n3'])).toBe(true)
+  await expectRows(cluster, 'n3', rows)
+})
+
+test('the removal of one of two replicas does not wait for it', async () => {
+  const cluster = await startWithRowServices({ dc1: 3 }, { dc1: 2 })
+  const rows = createRows(30, 100, WRITTEN_AT, cluster.keyspace)
+  await storeRows(cluster, DC1, rows)
+  cluster.gossip.down.add('n3')
+  changeRing(cluster, { kind: 'remove', hostIds: [hostIdFor('n3')], loseData: true })
+  expect(await streamTo(cluster, listStreamingTargets(cluster))).toBe(true)
+  for (const name of PAIR) await expectRows(cluster, name, rows)
+})

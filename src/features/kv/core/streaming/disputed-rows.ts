@@ -5,7 +5,7 @@
  * those would then outvote the good disks.
  */
 import { at } from '../../../../base/assert.ts'
-import { successorKey, type Entry, type Span } from '../../../../base/storage.ts'
+import { successorKey, type Entry, type Span, type Storage } from '../../../../base/storage.ts'
 import type { HostId } from '../../../../gossip/identity.ts'
 import {
   findWatermarks,
@@ -13,7 +13,7 @@ import {
   type WatermarkSpan,
 } from '../store/repair-watermarks.ts'
 import { mergeVersions } from '../store/row-fence.ts'
-import { judgeRow, type RowEvidence, type RowVerdict } from '../store/row-verdict.ts'
+import { getTieVerdict, judgeRow, type RowEvidence, type RowVerdict } from '../store/row-verdict.ts'
 import type { Removal, VersionedStore } from '../store/versioned-store.ts'
 import { getPurgeRemainder, getWatermarkTime } from '../store/write-rules.ts'
 import { isTombstoneVersion } from '../version.ts'
@@ -35,6 +35,8 @@ export interface DisputeDeps {
   readonly store: Pick<VersionedStore, 'remove' | 'restore'>
   /** The old replicas whose evidence counts, and can still be expected. */
   readonly replicas: readonly HostId[]
+  /** Whether the range has two old replicas, including any whose evidence does not count. */
+  readonly isPair?: boolean
   /** Reads the given keys, which lie in the span. Rejects if the replica cannot be read. */
   readonly read: (replica: HostId, span: Span, keys: ReadonlySet<string>) => Promise<ReplicaRows>
   readonly isMoveActive: () => boolean
@@ -50,6 +52,18 @@ export class UndecidedRowError extends Error {
   }
 }
 
+/** Returns this node's own evidence. It is one of the old replicas in a refill. */
+export async function readLocalRows(
+  { storage, store }: { readonly storage: Storage; readonly store: VersionedStore },
+  span: Span,
+  keys: ReadonlySet<string>,
+): Promise<ReplicaRows> {
+  const versions = new Map<string, Uint8Array>()
+  for await (const batch of storage.scan(span))
+    for (const { key, value } of batch) if (keys.has(key.join())) versions.set(key.join(), value)
+  return { versions, watermarks: (await store.readWatermarks()).splitSpan(span) }
+}
+
 /**
  * Stores the disputed rows that are present, and removes those that were deleted.
  *
@@ -57,7 +71,7 @@ export class UndecidedRowError extends Error {
  * @throws {UndecidedRowError} if the stream must wait for a replica
  */
 export async function settleDisputedRows(rows: readonly Entry[], deps: DisputeDeps): Promise<void> {
-  const { store, replicas, read, isMoveActive } = deps
+  const { store, replicas, isPair, read, isMoveActive } = deps
   const span = { from: at(rows, 0).key, to: successorKey(at(rows, rows.length - 1).key) }
   const keys = new Set(rows.map(({ key }) => key.join()))
   const responses = await Promise.all(
@@ -76,7 +90,7 @@ export async function settleDisputedRows(rows: readonly Entry[], deps: DisputeDe
     // A tombstone is kept like a row that is present, because either verdict means the same.
     const verdict = isTombstoneVersion(newest)
       ? 'present'
-      : judgeStreamedRow(getWatermarkTime(newest), evidence)
+      : judgeStreamedRow(getWatermarkTime(newest), evidence, isPair)
     if (verdict === 'unknown') throw new UndecidedRowError(replicas.filter((_, i) => !responses[i]))
     if (verdict === 'present') present.push({ key, value: newest })
     else deleted.push({ key, value, left: getPurgeRemainder(value) })
@@ -94,10 +108,13 @@ export async function settleDisputedRows(rows: readonly Entry[], deps: DisputeDe
  *
  * @param writtenAt the row's time, as `getWatermarkTime` returns it
  * @param replicas undefined for one that could not be read
+ * @param isPair whether the range has no further replica. A tie is then broken as in repair, because
+ *   a stale disk raises its own write barrier as soon as it begins a round
  */
 export function judgeStreamedRow(
   writtenAt: number,
   replicas: readonly (ReplicaRow | undefined)[],
+  isPair = false,
 ): RowVerdict {
   const evidence = replicas.map((replica): RowEvidence => {
     if (replica === undefined) return 'unknown'
@@ -114,7 +131,11 @@ export function judgeStreamedRow(
   const isIncomplete = evidence.includes('unknown')
   // Until both sides of the dispute have been read, their watermarks cannot be compared.
   const isOneSided = isIncomplete && !(evidence.includes('has') && evidence.includes('purged'))
-  const tie = hasCurrentHolder ? 'present' : 'deleted'
+  const holder = replicas.find((each) => each?.hasRow === true)?.watermarks.purgeWatermark
+  const isKept = isPair
+    ? getTieVerdict(2, { holder, other: purgedUpTo }) === 'present'
+    : hasCurrentHolder
+  const tie = isKept ? 'present' : 'deleted'
   return judgeRow(evidence, {
     // The source that took the row for deleted may be the one that cannot be read now.
     isDisputed: isIncomplete || evidence.includes('purged'),

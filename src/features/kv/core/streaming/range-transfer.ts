@@ -20,7 +20,12 @@ import type { StreamingView } from '../cluster-view.ts'
 import type { AdaptiveRateLimiter } from '../rate-limiter.ts'
 import { getRangeSpans, decodeRowToken } from '../row.ts'
 import type { WatermarkSpan } from '../store/repair-watermarks.ts'
-import { settleDisputedRows, UndecidedRowError, type ReplicaRows } from './disputed-rows.ts'
+import {
+  readLocalRows,
+  settleDisputedRows,
+  UndecidedRowError,
+  type ReplicaRows,
+} from './disputed-rows.ts'
 import { PREFILL_POLL_INTERVAL_MS, type PrefillPeers } from './prefill-peers.ts'
 import { SourceSelector, type PendingSource, type StreamSource } from './source-selection.ts'
 import {
@@ -153,7 +158,8 @@ export class RangeTransfer {
   /** The preferred source is enough by itself. Without it, a quorum of the others is needed. */
   private get expectedSourceCount(): number {
     const { source, quorums } = this.task
-    if (source !== null && this.sources.completedCount === 0) return 1
+    const { completedCount, hasPreferredSource } = this.sources
+    if (hasPreferredSource || (source !== null && completedCount === 0)) return 1
     return quorums.reduce((sum, { needed }) => sum + needed, 0)
   }
 
@@ -254,7 +260,7 @@ export class RangeTransfer {
   }
 
   private streamFrom(from: StreamSource): Promise<boolean> {
-    const { hostId: source, hasLostRows = false } = from
+    const { hostId: source, hasLostRows = false, onlyIfAhead = false } = from
     const { task, sources, prefills } = this
     const hasCopy = task.refills === true || prefills.length > 0 || sources.completedCount > 0
     return this.tryWithSource(source, async (address) => {
@@ -264,13 +270,12 @@ export class RangeTransfer {
         const request = this.createRequest(span, source)
         // The purge watermarks of a source with lost rows would make those rows look deleted.
         const watermarks = hasLostRows ? [] : await fetchWatermarks(address, request, this.deps.rpc)
+        if (onlyIfAhead && !(await this.isAhead(watermarks))) continue
         await this.adoptWatermarks(watermarks, { isComplete: false })
         const receiver = new SpanReceiver(address, {
           ...this.createSpanDeps(from),
           hasCopy,
-          // A refill streams a range that this node already owns. It must not delete local rows,
-          // because the source may have lost some.
-          watermarks: task.refills === true ? [] : watermarks,
+          watermarks,
           settleDisputes: (rows) => this.settleDisputes(rows),
           onComplete: () => this.adoptWatermarks(watermarks, { isComplete: true }),
         })
@@ -284,13 +289,20 @@ export class RangeTransfer {
     })
   }
 
+  /** Whether a replica's purge watermark is anywhere higher than the one that this node has adopted. */
+  private async isAhead(spans: readonly WatermarkSpan[]): Promise<boolean> {
+    const own = await this.deps.store.readWatermarks()
+    return spans.some((span) => span.watermarks.purgeWatermark > own.lowestIn(span).purgeWatermark)
+  }
+
   private settleDisputes(rows: readonly Entry[]): Promise<void> {
     const { store, cluster } = this.deps
     const { source, others, refills } = this.task
     const oldReplicas = [source ?? [], others, refills === true ? cluster.self : []].flat()
     const replicas = oldReplicas.filter((hostId) => this.hasSay(hostId))
     const { isMoveActive, readOldReplica: read } = this
-    return settleDisputedRows(rows, { store, replicas, read, isMoveActive })
+    const isPair = oldReplicas.length === 2
+    return settleDisputedRows(rows, { store, replicas, isPair, read, isMoveActive })
   }
 
   /**
@@ -309,10 +321,8 @@ export class RangeTransfer {
     span: Span,
     keys: ReadonlySet<string>,
   ): Promise<ReplicaRows> => {
-    const { store, cluster } = this.deps
-    // A refill disputes only rows that this node lacks.
-    if (hostId === cluster.self)
-      return { versions: new Map(), watermarks: (await store.readWatermarks()).splitSpan(span) }
+    const { cluster } = this.deps
+    if (hostId === cluster.self) return readLocalRows(this.deps, span, keys)
     const address = cluster.addressOf(hostId)
     if (address === undefined || cluster.isDown(hostId)) throw new Error('the replica is down')
     const receiver = new SpanReceiver(address, this.createSpanDeps({ hostId }))

@@ -35,10 +35,16 @@ export class SourceSelector {
     return this.done.size
   }
 
+  /** Whether the replica that gives up the range has been streamed. */
+  get hasPreferredSource(): boolean {
+    return this.task.source !== null && this.done.has(this.task.source)
+  }
+
   /** Returns the next step. If the keyspace has been dropped, the range counts as complete. */
   next(cluster: SourceView): NextSource {
     const { done, salvaged } = this
     if (!cluster.hasKeyspace(this.task.keyspace)) return { kind: 'complete' }
+    if (this.hasPreferredSource) return this.selectSecondOpinion(cluster)
     // A refill counts this node as one of the merged replicas, which it is not if it has lost rows.
     const lacksOwnRows = this.task.refills === true && cluster.hasLostRows === true
     const quorums = this.task.quorums.map(({ of, needed }) => {
@@ -59,6 +65,22 @@ export class SourceSelector {
     return last.kind === 'wait'
       ? { ...last, for: last.for.filter((id) => !salvaged.has(id)) }
       : last
+  }
+
+  /**
+   * With two replicas, the source is checked against the other one. If its disk is stale, the new
+   * replica would inherit rows that were deleted, and no majority could delete them again. The
+   * movement's barriers need both replicas anyway, so only one whose evidence is gone is left out.
+   */
+  private selectSecondOpinion(cluster: SourceView): NextSource {
+    const [other, third] = this.task.others
+    if (other === undefined || third !== undefined || this.done.has(other))
+      return { kind: 'complete' }
+    const state = cluster.getReplicaState?.(other)
+    if (state === 'lost-rows' || state === 'non-voting' || cluster.isLostForGood?.(other) === true)
+      return { kind: 'complete' }
+    if (cluster.isDown(other)) return { kind: 'wait', for: [other] }
+    return { kind: 'stream', hostId: other, onlyIfAhead: true }
   }
 
   /**
@@ -110,7 +132,13 @@ export class SourceSelector {
  */
 type NextSource =
   | { readonly kind: 'complete' }
-  | { readonly kind: 'stream'; readonly hostId: HostId; readonly hasLostRows?: boolean }
+  | {
+      readonly kind: 'stream'
+      readonly hostId: HostId
+      readonly hasLostRows?: boolean
+      /** Whether its rows are needed only if it has purged tombstones that this node knows nothing of. */
+      readonly onlyIfAhead?: boolean
+    }
   | { readonly kind: 'wait'; readonly for: readonly HostId[] }
 
 export type StreamSource = Omit<Extract<NextSource, { kind: 'stream' }>, 'kind'>
