@@ -1,7 +1,8 @@
 /**
  * A chat server whose rooms live in memory, and survive deployments and scaling. `agent.share` moves
- * a shard, but not its state: `stop` saves that, and the next `start` loads it. A crash loses what
- * was said since the shard last moved. The editor in rooms/ stores every edit instead.
+ * a shard, but not its state. With `store`, a line is saved before it is acknowledged, so it also
+ * survives a crash and a stop of all instances. With `channel`, `stop` hands the rooms over, and a
+ * crash loses what was said since their shard last moved.
  *
  * Requests are typed, and those for one room take turns, which `agent.share` does not make them do.
  *
@@ -24,32 +25,56 @@ function decode<T>(schema: v.GenericSchema<T>, bytes: Uint8Array): T {
   return v.parse(schema, JSON.parse(Buffer.from(bytes).toString()))
 }
 
-/** Carries a shard's state from one owner to the next. */
-interface Carrier {
-  save(lease: ShardLease, state: string): Promise<unknown>
-  /** Returns null for a shard that has never been saved. */
-  load(lease: ShardLease): Promise<string | null>
-}
+const Lines = v.array(v.string())
+type Lines = v.InferOutput<typeof Lines>
 
-/** Needs disks, and keeps the state even while no instance runs. */
-async function openStore(agent: Agent): Promise<Carrier> {
+/** The rooms of one shard, while this instance owns it. */
+interface Rooms {
+  get(room: string): Promise<Lines>
+  set(room: string, lines: Lines): Promise<void>
+  /** Called when the shard stops. */
+  close?(): Promise<unknown>
+}
+type OpenRooms = (lease: ShardLease) => Promise<Rooms>
+
+/**
+ * Needs disks, and keeps the state even while no instance runs. Saving in `stop` would be too late:
+ * the last instances have no quorum. Each room has its own row, so that saves cannot overtake each other.
+ */
+async function openStore(agent: Agent): Promise<OpenRooms> {
   const client = new Client({ agents: agent.api })
   await client.ensureKeyspace('chat', { dc1: 3 })
   // The fence rejects the write of an owner that was paused, and has been succeeded.
-  return {
-    save: (lease, state) => client.put('chat', lease.lock, state, { fence: lease }),
-    load: async (lease) => (await client.get('chat', lease.lock, { fence: lease })).value,
+  return (fence) => {
+    const saved = new Map<string, Lines>()
+    return Promise.resolve({
+      async get(room) {
+        if (!saved.has(room)) {
+          const { value } = await client.get('chat', room, { fence })
+          saved.set(room, v.parse(Lines, JSON.parse(value ?? '[]')))
+        }
+        return saved.get(room) ?? []
+      },
+      async set(room, lines) {
+        await client.put('chat', room, JSON.stringify(lines), { fence })
+        saved.set(room, lines)
+      },
+    })
   }
 }
 
-const Copy = v.object({ lock: v.string(), token: v.number(), state: v.nullable(v.string()) })
+const Copy = v.object({
+  lock: v.string(),
+  token: v.number(),
+  rooms: v.array(v.tuple([v.string(), Lines])),
+})
 type Copy = v.InferOutput<typeof Copy>
 
 /**
  * Needs no disk, and keeps the state while any instance runs. Every instance gets a copy, because
  * the one that `owner(key)` names may itself be about to stop.
  */
-function openChannel(agent: Agent): Carrier {
+function openChannel(agent: Agent): OpenRooms {
   const copies = new Map<string, Copy>()
   /** Keeps the copy of the latest owner, whose token is the highest, and returns that copy. */
   const keepLatest = (bytes: Uint8Array): Uint8Array => {
@@ -58,14 +83,18 @@ function openChannel(agent: Agent): Carrier {
     return encode(copies.get(copy.lock))
   }
   const channel = agent.channel('copies', { answer: keepLatest })
-  const exchange = async (copy: Copy): Promise<string | null> => {
+  const exchange = async (copy: Copy): Promise<Copy['rooms']> => {
     const replies = await channel.sendAll(keepLatest(encode(copy)))
     for (const { answer } of replies) if (answer !== undefined) keepLatest(answer)
-    return copies.get(copy.lock)?.state ?? null
+    return copies.get(copy.lock)?.rooms ?? []
   }
-  return {
-    save: ({ lock, token }, state) => exchange({ lock, token, state }),
-    load: ({ lock }) => exchange({ lock, token: 0, state: null }),
+  return async ({ lock, token }) => {
+    const rooms = new Map(await exchange({ lock, token: 0, rooms: [] }))
+    return {
+      get: (room) => Promise.resolve(rooms.get(room) ?? []),
+      set: (room, lines) => Promise.resolve(void rooms.set(room, lines)),
+      close: () => exchange({ lock, token, rooms: [...rooms] }),
+    }
   }
 }
 
@@ -82,21 +111,18 @@ const agent = await runAgent(
 await agent.joined
 // A new ring of ephemeral agents grants no locks at first, so no shard could start.
 await (await agent.lock('ready')).release()
-const carrier = way === 'store' ? await openStore(agent) : openChannel(agent)
+const openRooms = way === 'store' ? await openStore(agent) : openChannel(agent)
 
-/** The lines of each room of a shard. */
-const Rooms = v.array(v.tuple([v.string(), v.array(v.string())]))
 const Request = v.variant('kind', [
   v.object({ kind: v.literal('read') }),
   v.object({ kind: v.literal('say'), line: v.string() }),
 ])
 type Request = v.InferOutput<typeof Request>
-const Reply = v.object({ owner: v.string(), pid: v.number(), lines: v.array(v.string()) })
+const Reply = v.object({ owner: v.string(), pid: v.number(), lines: Lines })
 type Reply = v.InferOutput<typeof Reply>
 
 interface Shard {
-  readonly lease: ShardLease
-  readonly rooms: Map<string, string[]>
+  readonly rooms: Rooms
   /** For each busy room, the end of its last request. */
   readonly queues: Map<string, Promise<unknown>>
 }
@@ -122,21 +148,23 @@ async function moderate(line: string): Promise<string> {
 
 /** Reads a room, waits, and writes it. Two calls for one room at once would lose a line. */
 async function handle({ rooms }: Shard, room: string, request: Request): Promise<Reply> {
-  if (request.kind === 'say')
-    rooms.set(room, [...(rooms.get(room) ?? []), await moderate(request.line)].slice(-20))
-  return { owner: agent.name, pid: process.pid, lines: rooms.get(room) ?? [] }
+  let lines = await rooms.get(room)
+  if (request.kind === 'say') {
+    lines = [...lines, await moderate(request.line)].slice(-20)
+    await rooms.set(room, lines)
+  }
+  return { owner: agent.name, pid: process.pid, lines }
 }
 
 const chat = await agent.share('chat', {
   parts: 16,
   async start(part, lease) {
-    const saved = v.parse(Rooms, JSON.parse((await carrier.load(lease)) ?? '[]'))
-    shards.set(part, { lease, rooms: new Map(saved), queues: new Map() })
+    shards.set(part, { rooms: await openRooms(lease), queues: new Map() })
   },
   async stop(part) {
     const shard = shards.get(part)
     shards.delete(part)
-    if (shard !== undefined) await carrier.save(shard.lease, JSON.stringify([...shard.rooms]))
+    await shard?.rooms.close?.()
   },
   answer(part, room, request) {
     const shard = shards.get(part)

@@ -73,8 +73,15 @@ class Deployment {
     this.way = way
   }
 
-  /** Starts an instance, or restarts it with its directory, and waits until it owns rooms. */
+  /** Launches an instance, and waits until it owns rooms. */
   async start(name: string): Promise<void> {
+    await this.launch(name)
+    if (this.clients.length === 0) this.clients = ROOMS.map((room) => this.runClient(room))
+    await this.waitUntilShared()
+  }
+
+  /** Starts an instance, or restarts it with its directory, and waits until it listens. */
+  async launch(name: string): Promise<void> {
     const seeds = this.serving.map((each) => this.addresses.get(each.name))
     const bind = this.addresses.get(name) ?? (await freeAddress())
     this.addresses.set(name, bind)
@@ -96,8 +103,6 @@ class Deployment {
     await this.waitFor(() => isListening, `${name} listens`)
     this.hurry()
     this.serving.push({ name, port, process: child, inFlight: 0 })
-    if (this.clients.length === 0) this.clients = ROOMS.map((room) => this.runClient(room))
-    await this.waitUntilShared()
   }
 
   /** Takes instances out of the load balancer, signals them at once, and waits for their exit. */
@@ -234,4 +239,17 @@ test('concurrent requests for one room lose no line, and a rejected one holds up
   )
   expect(sent.filter((_, i) => results[i]?.status === 'fulfilled')).toEqual(lines)
   expect((await chat.send(0, 'GET', '/busy')).lines.sort()).toEqual(lines.sort())
+})
+
+test('the store keeps every acknowledged line through a stop of all instances', async () => {
+  const chat = (deployment = new Deployment('store'))
+  const names = ['n1', 'n2', 'n3']
+  for (const name of names) await chat.start(name)
+  await chat.endLoad()
+  const readAll = () =>
+    Promise.all(ROOMS.map(async (room) => (await chat.send(0, 'GET', room)).lines))
+  const before = await readAll()
+  for (const name of names) await chat.stop('SIGTERM', name)
+  await Promise.all(names.map((name) => chat.launch(name)))
+  expect(await readAll()).toEqual(before)
 })
