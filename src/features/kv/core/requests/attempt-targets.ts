@@ -1,5 +1,5 @@
 /** The replicas of one attempt: which to contact first, and how long to wait for them. */
-import type { Millis } from '../../../../base/machine.ts'
+import { NEVER, type Millis } from '../../../../base/machine.ts'
 import type { RingRecord } from '../../../../cluster/record/record.ts'
 import type { HostId } from '../../../../gossip/identity.ts'
 import type { Member } from '../../../../ring/member.ts'
@@ -13,6 +13,8 @@ import type { ReplicaLatencies } from './replica-latencies.ts'
 export const HEDGE_DELAY_MS: Millis = 50
 /** Speculative retry starts after this multiple of a replica's 99th latency percentile. */
 const RETRY_DELAY_FACTOR = 1.2
+/** A replica is an outlier if its mean latency exceeds that of the others by this factor. */
+const OUTLIER_FACTOR = 2
 /** Below this, timers and the event loop vary more than replicas do. */
 const MIN_RETRY_DELAY_MS: Millis = 10
 const MAX_RETRY_DELAY_MS: Millis = 1000
@@ -87,7 +89,11 @@ export class AttemptTargets {
    * Returns when to stop waiting for replicas and contact others (speculative retry). At least half
    * of the remaining time is left to those.
    */
-  getRetryTime(contacted: readonly HostId[], sentAt: Millis): Millis {
+  getRetryTime(
+    contacted: readonly HostId[],
+    requirements: readonly AckRequirement[],
+    sentAt: Millis,
+  ): Millis {
     const { latencies, deadline } = this.context
     if (latencies === undefined) return sentAt + HEDGE_DELAY_MS
     let delay = MIN_RETRY_DELAY_MS
@@ -98,6 +104,36 @@ export class AttemptTargets {
         percentile === undefined ? HEDGE_DELAY_MS : percentile * RETRY_DELAY_FACTOR,
       )
     }
+    if (delay > HEDGE_DELAY_MS)
+      delay = Math.min(delay, this.getOutlierDelay(contacted, requirements))
     return sentAt + Math.min(delay, MAX_RETRY_DELAY_MS, (deadline - sentAt) / 2)
+  }
+
+  /**
+   * Returns how long to wait for an outlier; `NEVER` if there is none. A replica that often pauses
+   * is never overdue by its own percentile, so it is measured against the other contacted ones and
+   * its substitute. If those are as slow, as under load or at a distance, more requests would not help.
+   */
+  private getOutlierDelay(
+    contacted: readonly HostId[],
+    requirements: readonly AckRequirement[],
+  ): Millis {
+    const { latencies, ring } = this.context
+    const getMean = (hostId: HostId): Millis | undefined =>
+      latencies?.getMean(hostId, this.startedAt)
+    const means = contacted.map((hostId) => getMean(hostId) ?? NEVER)
+    const [highest = NEVER, second = 0] = means.toSorted((a, b) => b - a)
+    const slowest = contacted[means.indexOf(highest)]
+    const rest = this.listCandidates(requirements).filter((id) => !contacted.includes(id))
+    // A retry goes to all the rest, and one that is behind might respond first.
+    if (slowest === undefined || highest === NEVER || rest.some((id) => ring.isBehind?.(id)))
+      return NEVER
+    const substitute = rest.find((id) =>
+      requirements.every(({ from }) => from.includes(id) || !from.includes(slowest)),
+    )
+    if (substitute === undefined) return NEVER
+    // Only a retry can measure a substitute that is never preferred.
+    const limit = OUTLIER_FACTOR * Math.max(second, getMean(substitute) ?? 0)
+    return highest > limit ? Math.max(limit, HEDGE_DELAY_MS) : NEVER
   }
 }

@@ -159,7 +159,7 @@ export class QueryAttempt implements ReplicaAttempt {
     if (command.kind !== 'moment' || !targets.measuresLatency)
       return targets.listCandidates(requirements).map((to) => ({ to, command }))
     this.contactedFirst = targets.selectFirst(requirements)
-    this.wakeAt = targets.getRetryTime(this.contactedFirst, targets.startedAt)
+    this.wakeAt = targets.getRetryTime(this.contactedFirst, requirements, targets.startedAt)
     return this.contactedFirst.map((to) => ({ to, command }))
   }
 

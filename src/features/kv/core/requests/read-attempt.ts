@@ -262,7 +262,7 @@ export class ReadAttempt implements ReplicaAttempt {
   }
 
   private requestWithRetry(hostIds: readonly HostId[], now: Millis): AttemptRequest[] {
-    this.wakeAt = this.targets.getRetryTime(hostIds, now)
+    this.wakeAt = this.targets.getRetryTime(hostIds, this.requirements.readSet, now)
     return this.requestOnce(hostIds)
   }
 

@@ -1,6 +1,6 @@
 /**
  * Recent response times of other nodes, like Cassandra's dynamic snitch. A moving average ranks the
- * nodes, and a percentile tells when a response is overdue.
+ * nodes, a percentile tells when a response is overdue, and a mean whether a node is slow for long.
  */
 import type { Millis } from '../../../../base/machine.ts'
 import type { HostId } from '../../../../gossip/identity.ts'
@@ -26,19 +26,30 @@ class LatencyWindow {
   private readonly samples = new Float32Array(WINDOW_SAMPLES)
   private count = 0
   private cachedPercentile: Millis = 0
-  /** The sample count at which the cached percentile becomes outdated. */
+  private cachedMean: Millis = 0
+  /** The sample count at which the cached values become outdated. */
   private recomputeAt = 0
 
   get percentile(): Millis {
-    if (this.count < this.recomputeAt) return this.cachedPercentile
+    this.recompute()
+    return this.cachedPercentile
+  }
+
+  get mean(): Millis {
+    this.recompute()
+    return this.cachedMean
+  }
+
+  private recompute(): void {
+    if (this.count < this.recomputeAt) return
     const size = Math.min(this.count, WINDOW_SAMPLES)
     // Unused slots are 0, and so sort first.
     sortedSamples.set(this.samples)
     sortedSamples.sort()
     this.cachedPercentile =
       sortedSamples[WINDOW_SAMPLES - size + Math.ceil(size * PERCENTILE) - 1] ?? 0
+    this.cachedMean = this.samples.reduce((sum, sample) => sum + sample, 0) / size
     this.recomputeAt = this.count + (size < WINDOW_SAMPLES ? 1 : RECOMPUTE_INTERVAL_SAMPLES)
-    return this.cachedPercentile
   }
 
   add(latency: Millis, now: Millis): void {
@@ -65,6 +76,11 @@ export class ReplicaLatencies {
   /** Returns the 99th percentile of a node's latency; undefined if it is unmeasured. */
   getPercentile(hostId: HostId, now: Millis): Millis | undefined {
     return this.findWindow(hostId, now)?.percentile
+  }
+
+  /** Returns the mean of a node's latency, which outlasts its fast moments; undefined if it is unmeasured. */
+  getMean(hostId: HostId, now: Millis): Millis | undefined {
+    return this.findWindow(hostId, now)?.mean
   }
 
   /**
