@@ -1,7 +1,7 @@
 /** A drop leaves no member behind that could acknowledge rows at a quorum level. */
 import { afterEach, expect, test } from '@jest/globals'
 import { World } from '../../simulations/engine/world.ts'
-import { findDropRefusal } from '../../src/agent/api/drop-guard.ts'
+import { findDropRefusal } from '../../src/operations/guards/drop-guard.ts'
 import { assertDefined } from '../../src/base/assert.ts'
 import { STORE_KIND_METADATA_KEY } from '../../src/base/metadata-keys.ts'
 import { Random } from '../../src/base/random.ts'

@@ -5,7 +5,7 @@ import type { HostId } from '../../gossip/identity.ts'
 import { formatIsoTime } from '../events/iso-time.ts'
 import type { AgentSources } from '../feature.ts'
 import { wallTime } from '../system/clock.ts'
-import { resolveNode, type KnownNode } from './resolve-node.ts'
+import { resolveNode, type KnownNode } from '../../operations/resolve-node.ts'
 import { collectFindings } from './ring-reports.ts'
 import { HttpResponse } from './http-response.ts'
 

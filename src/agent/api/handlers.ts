@@ -15,7 +15,7 @@ import { HttpResponse, ALREADY_SENT } from './http-response.ts'
 import type { RouteRequest, Handlers } from './route-handler.ts'
 import { readBody } from './body.ts'
 import { MAX_BODY_BYTES } from './upload-memory.ts'
-import { serveChangeRequest } from './keyspace-drops.ts'
+import { serveChangeRequest } from '../operator/drop-wait.ts'
 import { findChangeState } from '../../reports/change-state.ts'
 import { addEarlierOutages } from './earlier-outages.ts'
 import { EventStream } from './event-stream.ts'
@@ -127,7 +127,7 @@ export function createKernelRoutes(
     'GET /v1/changes/:id': ({ params: { id } }) =>
       findChangeState(id, sources.ring()) ?? rejectUnknownChange(id),
     'POST /v1/datacenters/remove': async ({ body }) => {
-      const { serveDatacenterRemoval } = await import('./datacenter-removal.ts')
+      const { serveDatacenterRemoval } = await import('../../operations/datacenter-removal.ts')
       return serveDatacenterRemoval(body, sources)
     },
     'PUT /v1/facts/:key': async ({ params, request, response }) => {

@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import type { VirtualHost } from '../../../simulations/engine/host.ts'
 import { World } from '../../../simulations/engine/world.ts'
 import { serveChange } from '../../../src/agent/api/changes.ts'
-import { serveDatacenterRemoval } from '../../../src/agent/api/datacenter-removal.ts'
+import { serveDatacenterRemoval } from '../../../src/operations/datacenter-removal.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
 import { changeSchemas } from '../../../src/client/change-schemas.ts'
 import {

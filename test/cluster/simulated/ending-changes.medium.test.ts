@@ -6,7 +6,7 @@ import { describe, expect, test } from '@jest/globals'
 import { injectFault } from '../../../simulations/engine/fault.ts'
 import { World } from '../../../simulations/engine/world.ts'
 import { serveChange } from '../../../src/agent/api/changes.ts'
-import type { ParsedChangeBody } from '../../../src/agent/api/change-input.ts'
+import type { ParsedChangeBody } from '../../../src/operations/change-input.ts'
 import { BUILD_METADATA_KEY, REQUESTS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
 import {
   createChangeRequest,

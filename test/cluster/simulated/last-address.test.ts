@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import { injectDisturbance } from '../../../simulations/engine/disturbance.ts'
 import type { VirtualHost } from '../../../simulations/engine/host.ts'
 import { World } from '../../../simulations/engine/world.ts'
-import { listKnownNodes } from '../../../src/agent/api/resolve-node.ts'
+import { listKnownNodes } from '../../../src/operations/resolve-node.ts'
 import { createVirtualAgentSources } from '../../agent/virtual-agent.ts'
 import { waitForRingRecord } from './ring-helpers.ts'
 

@@ -22,7 +22,7 @@ import { parseRowQuery, type RowQuery } from './row-query.ts'
 import { RowSlicer } from './row-slicer.ts'
 import { putRow, getRow, getReplicas } from './single-rows.ts'
 import { getWriteCost, MAX_BATCH_COST, type RowLimits } from './write-admission.ts'
-import { rejectOnApplicationHost } from '../../../agent/api/application-host.ts'
+import { rejectOnApplicationHost } from '../../../operations/guards/application-host.ts'
 
 /** Memory reserved for a row before it is read and its size is known. Most rows are smaller. */
 const ESTIMATED_ROW_BYTES: number = 64 * 1024

@@ -2,7 +2,7 @@
  * Keeps new fencing tokens above a lost cluster's: a snapshot records the highest token, and a
  * restore calls `POST /v1/fencing-floor`.
  */
-import { rejectChange } from '../../../agent/api/change-input.ts'
+import { rejectChange } from '../../../operations/change-input.ts'
 import { errorResponse } from '../../../agent/api/error-response.ts'
 import { HttpResponse } from '../../../agent/api/http-response.ts'
 import type { Handlers, RouteRequest } from '../../../agent/api/route-handler.ts'

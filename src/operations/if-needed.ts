@@ -3,21 +3,20 @@
  * needed takes the ordinary path of `changes.ts`.
  */
 import * as v from 'valibot'
-import type { Millis } from '../../base/machine.ts'
-import { command, msg, setting } from '../../base/message.ts'
-import { toSentence } from '../../base/sentence.ts'
-import { acceptedSchema } from '../../client/change-schemas.ts'
-import type { RingRecord } from '../../cluster/record/record.ts'
-import { monotonic } from '../system/clock.ts'
+import type { Millis } from '../base/machine.ts'
+import { command, msg, setting } from '../base/message.ts'
+import { toSentence } from '../base/sentence.ts'
+import { acceptedSchema } from '../client/change-schemas.ts'
+import type { RingRecord } from '../cluster/record/record.ts'
+import { monotonic } from '../agent/system/clock.ts'
 import { rejectChange, type ParsedChangeBody } from './change-input.ts'
 import { assessNeed, type ChangeNeed, type RepeatableBody } from './change-need.ts'
-import { rejectOnApplicationHost } from './application-host.ts'
-import { serveChange } from './changes.ts'
-import { isCurrentRecord } from './current-record.ts'
-import { errorResponse } from './error-response.ts'
-import { HttpResponse } from './http-response.ts'
-import { waitForSeeds } from './silent-seeds.ts'
-import type { ApiSources } from './sources.ts'
+import { rejectOnApplicationHost } from './guards/application-host.ts'
+import { serveChange } from '../agent/api/changes.ts'
+import { isCurrentRecord } from '../agent/operator/current-record.ts'
+import { errorResponse } from '../agent/api/error-response.ts'
+import { HttpResponse } from '../agent/api/http-response.ts'
+import type { ApiSources } from '../agent/api/sources.ts'
 
 /** An agent is briefly behind after each epoch. It waits for less than a client's timeout. */
 const CATCH_UP_TIMEOUT_MS: Millis = 3000

@@ -9,7 +9,7 @@ import type { RingRecord } from '../../cluster/record/record.ts'
 import type { GossipView } from '../../gossip/view.ts'
 import { findBuild } from '../../reports/build-info.ts'
 import { listApplicationHosts } from '../../reports/cluster-description.ts'
-import type { Refusal } from './change-input.ts'
+import type { Refusal } from '../change-input.ts'
 
 export function findUpgradeRefusal(
   requested: number,

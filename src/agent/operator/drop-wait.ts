@@ -17,12 +17,12 @@ import type { HostId } from '../../gossip/identity.ts'
 import { findChangeState } from '../../reports/change-state.ts'
 import type { RingView } from '../../reports/ring-view.ts'
 import { monotonic } from '../system/clock.ts'
-import { rejectChange, type ParsedChangeBody } from './change-input.ts'
-import { errorResponse } from './error-response.ts'
-import { HttpResponse } from './http-response.ts'
-import { createPreview, serveRepeatableChange } from './if-needed.ts'
-import { listPendingDrops } from './ring-reports.ts'
-import type { ApiSources } from './sources.ts'
+import { rejectChange, type ParsedChangeBody } from '../../operations/change-input.ts'
+import { errorResponse } from '../api/error-response.ts'
+import { HttpResponse } from '../api/http-response.ts'
+import { createPreview, serveRepeatableChange } from '../../operations/if-needed.ts'
+import { listPendingDrops } from '../api/ring-reports.ts'
+import type { ApiSources } from '../api/sources.ts'
 
 const POLL_INTERVAL_MS: Millis = 50
 

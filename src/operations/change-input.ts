@@ -1,42 +1,41 @@
 /** Turns the body of `POST /v1/changes` into a ring change, resolving names to host IDs. */
 import type * as v from 'valibot'
-import { normalizeReplication } from '../../cluster/keyspace.ts'
-import { findMatchingNodes, isLiveMember } from '../../gossip/member-status.ts'
-import { manualStep, type AdvisedStep } from '../../base/advice.ts'
-import type { requestSchemas } from '../../client/request-schemas.ts'
+import { normalizeReplication } from '../cluster/keyspace.ts'
+import { findMatchingNodes, isLiveMember } from '../gossip/member-status.ts'
+import { manualStep, type AdvisedStep } from '../base/advice.ts'
+import type { requestSchemas } from '../client/request-schemas.ts'
 import {
   adviseStoreChange,
   describeStoreKind,
   getStoreKinds,
-} from '../../cluster/changes/wire/streaming-metadata.ts'
-import { createReplaceStep } from '../../cluster/recovery-advice.ts'
+} from '../cluster/changes/wire/streaming-metadata.ts'
+import { createReplaceStep } from '../cluster/recovery-advice.ts'
 import {
   describeChange,
   getJoiningNode,
   type JoiningNode,
   type RingChange,
-} from '../../cluster/change-request.ts'
-import { getPlannedLevel, MAX_FEATURE_LEVEL } from '../../cluster/record/features.ts'
-import { addClusterFlags } from '../../reports/start-flags.ts'
-import { findNamedNode, findRingMember, type RingRecord } from '../../cluster/record/record.ts'
-import { withoutGossipOnly } from '../../gossip/gossip-only.ts'
-import type { HostId } from '../../gossip/identity.ts'
-import type { GossipView, MemberView } from '../../gossip/view.ts'
-import { parseReplication, type Replication } from '../../ring/replication.ts'
+} from '../cluster/change-request.ts'
+import { getPlannedLevel, MAX_FEATURE_LEVEL } from '../cluster/record/features.ts'
+import { addClusterFlags } from '../reports/start-flags.ts'
+import { findNamedNode, findRingMember, type RingRecord } from '../cluster/record/record.ts'
+import { withoutGossipOnly } from '../gossip/gossip-only.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { GossipView, MemberView } from '../gossip/view.ts'
+import { parseReplication, type Replication } from '../ring/replication.ts'
 import {
   AMBIGUOUS_CHANGE_STATUS,
   resolveRingMember,
   resolveRingMembers,
   selectOnlyMatch,
 } from './resolve-node.ts'
-import { errorResponse } from './error-response.ts'
-import type { ApiSources } from './sources.ts'
-import { HttpResponse } from './http-response.ts'
-import { isStandby } from '../../cluster/changes/wire/standby-metadata.ts'
-import { findBuild } from '../../reports/build-info.ts'
-import { msg, setting } from '../../base/message.ts'
-import { createCommandStep } from '../../cluster/plan/step.ts'
-import { removeDurationUnit } from '../../cluster/cluster-settings.ts'
+import { errorResponse } from '../agent/api/error-response.ts'
+import type { ApiSources } from '../agent/api/sources.ts'
+import { HttpResponse } from '../agent/api/http-response.ts'
+import { isStandby } from '../cluster/changes/wire/standby-metadata.ts'
+import { findBuild } from '../reports/build-info.ts'
+import { msg, setting } from '../base/message.ts'
+import { createCommandStep } from '../cluster/plan/step.ts'
 
 export type ParsedChangeBody = v.InferOutput<typeof requestSchemas.change>
 

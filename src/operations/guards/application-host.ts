@@ -3,9 +3,9 @@ import { splitAddress } from '../../base/address.ts'
 import { findRingMember } from '../../cluster/record/record.ts'
 import { isOnApplicationHost } from '../../gossip/gossip-only.ts'
 import { isLiveMember } from '../../gossip/member-status.ts'
-import { errorResponse } from './error-response.ts'
-import type { HttpResponse } from './http-response.ts'
-import type { ApiSources } from './sources.ts'
+import { errorResponse } from '../../agent/api/error-response.ts'
+import type { HttpResponse } from '../../agent/api/http-response.ts'
+import type { ApiSources } from '../../agent/api/sources.ts'
 
 const MAX_NAMED_MEMBERS = 5
 

@@ -1,14 +1,14 @@
 /** Resolves the name, host ID or address in a request to one node. Every route does that here. */
-import type { WallMillis } from '../../base/machine.ts'
-import { command, msg } from '../../base/message.ts'
-import { getLastKnownAddress, lookUpInView } from '../../cluster/record/member-address.ts'
-import { isFailedGossipOnly } from '../../gossip/gossip-only.ts'
-import { findMatchingNodes, type NodeIdentifiers } from '../../gossip/member-status.ts'
-import type { HostId } from '../../gossip/identity.ts'
-import type { MemberView } from '../../gossip/view.ts'
-import { HttpResponse } from './http-response.ts'
-import { errorResponse } from './error-response.ts'
-import type { ApiSources } from './sources.ts'
+import type { WallMillis } from '../base/machine.ts'
+import { command, msg } from '../base/message.ts'
+import { getLastKnownAddress, lookUpInView } from '../cluster/record/member-address.ts'
+import { isFailedGossipOnly } from '../gossip/gossip-only.ts'
+import { findMatchingNodes, type NodeIdentifiers } from '../gossip/member-status.ts'
+import type { HostId } from '../gossip/identity.ts'
+import type { MemberView } from '../gossip/view.ts'
+import { HttpResponse } from '../agent/api/http-response.ts'
+import { errorResponse } from '../agent/api/error-response.ts'
+import type { ApiSources } from '../agent/api/sources.ts'
 
 /** The status of `node.ambiguous` for the nodes of a ring change, as released. Elsewhere it is 409. */
 export const AMBIGUOUS_CHANGE_STATUS = 404

@@ -8,7 +8,11 @@ import { isLiveMember } from '../../gossip/member-status.ts'
 import { learnsRing } from '../../gossip/role.ts'
 import { findSettingConflicts } from '../../gossip/setting-conflicts.ts'
 import type { GossipView, MemberView } from '../../gossip/view.ts'
-import { findMemberSettings, toGossipSettings } from '../configuration/uniform-settings.ts'
+import {
+  findMemberSettings,
+  followsDetectorOverrides,
+  toGossipSettings,
+} from '../../agent/configuration/uniform-settings.ts'
 
 /** The API returns this as JSON, so the field names and the codes are frozen. */
 export interface DetectorWarning {

@@ -1,26 +1,26 @@
 /** Splits the body of `POST /v1/changes` into what was requested before, and what is still needed. */
-import type { RingChange } from '../../cluster/change-request.ts'
+import type { RingChange } from '../cluster/change-request.ts'
 import {
   findJoinerReplacement,
   findRepetition,
   type Repetition,
-} from '../../cluster/changes/requests/repeated-change.ts'
-import type { EncodedRecord } from '../../cluster/record/record-codec.ts'
-import { findRingMember, type BannedNode } from '../../cluster/record/record.ts'
-import type { HostId } from '../../gossip/identity.ts'
-import { findMatchingNodes } from '../../gossip/member-status.ts'
-import { findPresentOrDeparted } from '../../reports/departed-nodes.ts'
-import { getDepartureState, type DepartureState } from '../../reports/departure-state.ts'
+} from '../cluster/changes/requests/repeated-change.ts'
+import type { EncodedRecord } from '../cluster/record/record-codec.ts'
+import { findRingMember, type BannedNode } from '../cluster/record/record.ts'
+import type { HostId } from '../gossip/identity.ts'
+import { findMatchingNodes } from '../gossip/member-status.ts'
+import { findPresentOrDeparted } from '../reports/departed-nodes.ts'
+import { getDepartureState, type DepartureState } from '../reports/departure-state.ts'
 import { toRingChange, type ParsedChangeBody } from './change-input.ts'
-import { errorResponse } from './error-response.ts'
-import { HttpResponse } from './http-response.ts'
+import { errorResponse } from '../agent/api/error-response.ts'
+import { HttpResponse } from '../agent/api/http-response.ts'
 import {
   AMBIGUOUS_CHANGE_STATUS,
   listKnownNodes,
   resolveRingMember,
   selectOnlyMatch,
 } from './resolve-node.ts'
-import type { ApiSources } from './sources.ts'
+import type { ApiSources } from '../agent/api/sources.ts'
 
 export type RepeatableBody = Exclude<ParsedChangeBody, { kind: 'found' | 'forget' | 'cancel' }>
 type BodyOf<Kind> = Extract<RepeatableBody, { kind: Kind }>

@@ -1,12 +1,14 @@
 /** Tests the warnings of `config set` and `config reset` for the failure detector. */
 import { expect, test } from '@jest/globals'
-import { warnOfDetectorChange } from '../../../src/agent/api/detector-warnings.ts'
-import { configurationOf } from '../../../src/agent/configuration/configuration.ts'
-import { encodeUniformSettings } from '../../../src/agent/configuration/uniform-settings.ts'
-import { SETTINGS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
-import type { ConfigEntry } from '../../../src/cluster/record/record.ts'
-import type { MemberView } from '../../../src/gossip/view.ts'
-import { createGossipView, createMember, fourNodeRing } from '../../cluster/views.ts'
+import { warnOfDetectorChange } from '../../src/operations/forecast/detector-warnings.ts'
+import { configurationOf } from '../../src/agent/configuration/configuration.ts'
+import { encodeUniformSettings } from '../../src/agent/configuration/uniform-settings.ts'
+import { BUILD_METADATA_KEY, SETTINGS_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { encodeBuild } from '../../src/cluster/changes/wire/build-metadata.ts'
+import { BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import type { ConfigEntry } from '../../src/cluster/record/record.ts'
+import type { MemberView } from '../../src/gossip/view.ts'
+import { createGossipView, createMember, fourNodeRing } from '../cluster/views.ts'
 
 function createAgent(name: string, settings = {}, fields: Partial<MemberView> = {}): MemberView {
   const value = encodeUniformSettings(configurationOf(settings))

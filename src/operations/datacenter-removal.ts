@@ -1,34 +1,34 @@
 /** `POST /v1/datacenters/remove`: removes permanently lost datacenters, or previews that. */
 import type * as v from 'valibot'
-import { formatSteps, toApiStep, type AdvisedStep } from '../../base/advice.ts'
-import { formatList } from '../../base/format-list.ts'
-import { command, msg } from '../../base/message.ts'
-import { toSentence } from '../../base/sentence.ts'
-import type { requestSchemas } from '../../client/request-schemas.ts'
-import { findChangeRisks } from '../../cluster/changes/preview/change-risks.ts'
+import { formatSteps, toApiStep, type AdvisedStep } from '../base/advice.ts'
+import { formatList } from '../base/format-list.ts'
+import { command, msg } from '../base/message.ts'
+import { toSentence } from '../base/sentence.ts'
+import type { requestSchemas } from '../client/request-schemas.ts'
+import { findChangeRisks } from '../cluster/changes/preview/change-risks.ts'
 import {
   listChanges,
   planDatacenterRemoval,
   type DatacenterRemovalPlan,
-} from '../../cluster/changes/recovery/datacenter-removal.ts'
+} from '../cluster/changes/recovery/datacenter-removal.ts'
 import {
   previewDatacenterRemoval,
   type DatacenterRemovalPreview,
-} from '../../cluster/changes/recovery/datacenter-removal-preview.ts'
-import { getMemberLoads } from '../../cluster/changes/wire/load-metadata.ts'
-import { listSurvivors } from '../../cluster/changes/recovery/online-recovery.ts'
-import { buildRecovery } from '../../cluster/changes/recovery/recovery.ts'
-import { createCommandStep } from '../../cluster/plan/step.ts'
-import type { EncodedRecord } from '../../cluster/record/record-codec.ts'
-import { findNonVotingMembers } from '../../reports/quorum-loss.ts'
-import { isLiveMember } from '../../gossip/member-status.ts'
+} from '../cluster/changes/recovery/datacenter-removal-preview.ts'
+import { getMemberLoads } from '../cluster/changes/wire/load-metadata.ts'
+import { listSurvivors } from '../cluster/changes/recovery/online-recovery.ts'
+import { buildRecovery } from '../cluster/changes/recovery/recovery.ts'
+import { createCommandStep } from '../cluster/plan/step.ts'
+import type { EncodedRecord } from '../cluster/record/record-codec.ts'
+import { findNonVotingMembers } from '../reports/quorum-loss.ts'
+import { isLiveMember } from '../gossip/member-status.ts'
 import { rejectChange } from './change-input.ts'
-import { forecastChange, type ChangeForecast } from './change-forecast.ts'
-import { addDropOverrides } from './drop-guard.ts'
-import { errorResponse, noRingResponse } from './error-response.ts'
-import { HttpResponse } from './http-response.ts'
+import { forecastChange, type ChangeForecast } from './forecast/change-forecast.ts'
+import { addDropOverrides } from './guards/drop-guard.ts'
+import { errorResponse, noRingResponse } from '../agent/api/error-response.ts'
+import { HttpResponse } from '../agent/api/http-response.ts'
 import { resolveRingMembers } from './resolve-node.ts'
-import type { ApiSources } from './sources.ts'
+import type { ApiSources } from '../agent/api/sources.ts'
 
 type RemovalBody = v.InferOutput<typeof requestSchemas.datacenterRemoval>
 

@@ -10,7 +10,7 @@ import {
   type RingRecord,
 } from '../../cluster/record/record.ts'
 import type { HostId } from '../../gossip/identity.ts'
-import type { ApiSources } from './sources.ts'
+import type { ApiSources } from '../api/sources.ts'
 
 /** Resolves to true as soon as a majority of the voters has reported no later epoch. */
 export function isCurrentRecord(
