@@ -168,6 +168,14 @@ function partsIfNotPlain(text: MessageText): { parts?: readonly MessagePart[] } 
   return parts.every((part) => typeof part === 'string') ? {} : { parts }
 }
 
+/** Why a request is not carried out, and the steps that resolve that. */
+export interface Refusal<Code extends string = string> {
+  readonly kind: 'refused'
+  readonly code: Code
+  readonly why: string
+  readonly steps: readonly AdvisedStep[]
+}
+
 /** The reason why a request was rejected, and the steps that resolve it. */
 export interface AdvisedRejection {
   /** Has no trailing period. */

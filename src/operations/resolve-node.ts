@@ -1,4 +1,4 @@
-/** Resolves the name, host ID or address in a request to one node. Every route does that here. */
+/** Resolves the name, host ID or address in a request to one node. Every entrance does that here. */
 import type { WallMillis } from '../base/machine.ts'
 import { command, msg } from '../base/message.ts'
 import { getLastKnownAddress, lookUpInView } from '../cluster/record/member-address.ts'
@@ -6,12 +6,10 @@ import { isFailedGossipOnly } from '../gossip/gossip-only.ts'
 import { findMatchingNodes, type NodeIdentifiers } from '../gossip/member-status.ts'
 import type { HostId } from '../gossip/identity.ts'
 import type { MemberView } from '../gossip/view.ts'
-import { HttpResponse } from '../agent/api/http-response.ts'
-import { errorResponse } from '../agent/api/error-response.ts'
-import type { ApiSources } from '../agent/api/sources.ts'
+import { isRefusal, refuse, type OperatorRefusal } from './decision.ts'
+import type { ClusterState } from './request.ts'
 
-/** The status of `node.ambiguous` for the nodes of a ring change, as released. Elsewhere it is 409. */
-export const AMBIGUOUS_CHANGE_STATUS = 404
+type NodeSources = Pick<ClusterState, 'view' | 'current'>
 
 export interface KnownNode extends Pick<
   MemberView,
@@ -27,9 +25,8 @@ export interface KnownNode extends Pick<
  * Returns the members of gossip, and the ring members that gossip has not seen since this agent
  * started. `/v1/status` lists those as down.
  */
-export function listKnownNodes(sources: ApiSources): KnownNode[] {
-  const { members } = sources.view()
-  const ringMembers = sources.record()?.record.members ?? []
+export function listKnownNodes({ view: { members }, current }: NodeSources): KnownNode[] {
+  const ringMembers = current?.record.members ?? []
   const inGossip = new Set(members.map(({ hostId }) => hostId))
   const inRing = new Set(ringMembers.map(({ hostId }) => hostId))
   const unseen = ringMembers
@@ -46,12 +43,12 @@ export function listKnownNodes(sources: ApiSources): KnownNode[] {
   }))
 }
 
-/** Returns the single matching node, or an error response if none or several match. */
-export function resolveNode(reference: string, sources: ApiSources): KnownNode | HttpResponse {
-  const matches = findMatchingNodes(listKnownNodes(sources), reference)
+/** Returns the single matching node, or a refusal if none or several match. */
+export function resolveNode(reference: string, state: NodeSources): KnownNode | OperatorRefusal {
+  const matches = findMatchingNodes(listKnownNodes(state), reference)
   return (
     selectOnlyMatch(keepLatestInstance(matches), reference) ??
-    rejectUnknownNode(`Unknown node ${reference}.`)
+    refuseUnknownNode(`Unknown node ${reference}.`)
   )
 }
 
@@ -68,22 +65,25 @@ function keepLatestInstance(matches: readonly KnownNode[]): readonly KnownNode[]
  * Like `resolveNode`, for a change that only a ring member can undergo. Other nodes do not make the
  * reference ambiguous, because a replacement often has the name and address of the dead member.
  */
-export function resolveRingMember(reference: string, sources: ApiSources): HostId | HttpResponse {
-  const known = findMatchingNodes(listKnownNodes(sources), reference)
+export function resolveRingMember(
+  reference: string,
+  state: ClusterState,
+): HostId | OperatorRefusal {
+  const known = findMatchingNodes(listKnownNodes(state), reference)
   const matches =
     known.length > 0
       ? known.filter(({ isRingMember }) => isRingMember)
-      : findByFormerName(reference, sources)
-  const member = selectOnlyMatch(matches, reference, AMBIGUOUS_CHANGE_STATUS)
-  if (member === undefined) return rejectUnknownNode(`The ring has no member ${reference}.`)
-  return member instanceof HttpResponse ? member : member.hostId
+      : findByFormerName(reference, state)
+  const member = selectOnlyMatch(matches, reference)
+  if (member === undefined) return refuseUnknownNode(`The ring has no member ${reference}.`)
+  return isRefusal(member) ? member : member.hostId
 }
 
 /** Returns the ring members that joined under a name that no node has now. */
-function findByFormerName(name: string, sources: ApiSources): KnownNode[] {
-  const members = sources.ring().history.at(-1)?.record.members ?? []
+function findByFormerName(name: string, state: ClusterState): KnownNode[] {
+  const members = state.ring.history.at(-1)?.record.members ?? []
   const asJoined = members.filter((member) => member.name === name)
-  return listKnownNodes(sources).filter(({ hostId }) =>
+  return listKnownNodes(state).filter(({ hostId }) =>
     asJoined.some((member) => member.hostId === hostId),
   )
 }
@@ -91,29 +91,28 @@ function findByFormerName(name: string, sources: ApiSources): KnownNode[] {
 /** Returns the sorted host IDs, without duplicates. */
 export function resolveRingMembers(
   references: readonly string[],
-  sources: ApiSources,
-): HostId[] | HttpResponse {
-  const resolved = references.map((node) => resolveRingMember(node, sources))
-  const failure = resolved.find((each) => each instanceof HttpResponse)
+  state: ClusterState,
+): HostId[] | OperatorRefusal {
+  const resolved = references.map((node) => resolveRingMember(node, state))
+  const failure = resolved.find(isRefusal)
   return failure ?? [...new Set(resolved.filter((each) => typeof each === 'string'))].sort()
 }
 
-/** Returns the only match, an error response if there are several, or undefined if there is none. */
+/** Returns the only match, a refusal if there are several, or undefined if there is none. */
 export function selectOnlyMatch<N extends NodeIdentifiers>(
   matches: readonly N[],
   reference: string,
-  status = 409,
-): N | HttpResponse | undefined {
+): N | OperatorRefusal | undefined {
   if (matches.length <= 1) return matches[0]
   const nodes = matches.map(
     ({ hostId, name, address }) =>
       `${hostId} (${name}${address === undefined ? ', departed' : ` at ${address}`})`,
   )
   const message = `${matches.length} nodes match ${reference}: ${nodes.join(', ')}.`
-  return errorResponse(status, 'node.ambiguous', message, 'Use a host ID instead.')
+  return refuse('node.ambiguous', message, 'Use a host ID instead.')
 }
 
-function rejectUnknownNode(message: string): HttpResponse {
+function refuseUnknownNode(message: string): OperatorRefusal {
   const next = msg`List the nodes with ${command('status')} or GET /v1/status.`
-  return errorResponse(404, 'node.unknown', message, next)
+  return refuse('node.unknown', message, next)
 }

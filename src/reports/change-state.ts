@@ -208,3 +208,10 @@ const INCONCLUSIVE_ENDS: ReadonlySet<RingView['ended'][number]['code']> = new Se
   'cancel-too-late',
   'rolled-back-resubmitted',
 ])
+
+/** Returns the drops of keyspaces that any agent has accepted, and that are not decided here yet. */
+export function listPendingDrops({ pendingRequests }: RingView) {
+  return pendingRequests.flatMap(({ id, change }) =>
+    change.kind === 'drop' ? [{ id, keyspace: change.name }] : [],
+  )
+}

@@ -10,6 +10,10 @@ import type { VirtualHost } from '../../simulations/engine/host.ts'
 import type { World } from '../../simulations/engine/world.ts'
 import { withFeatures } from './fake-sources.ts'
 import { createApiSources } from './large-ring.ts'
+import { toChangeResponse } from '../../src/agent/api/changes.ts'
+import type { HttpResponse } from '../../src/agent/api/http-response.ts'
+import { carryOutNow } from '../../src/agent/operator/operator.ts'
+import type { OperatorRequest } from '../../src/operations/request.ts'
 
 export function createVirtualAgentSources(world: World, host: VirtualHost): AgentSources {
   const node = (): Node => assertDefined(host.node, `running node of ${host.name}`)
@@ -38,4 +42,9 @@ export function createVirtualAgentSources(world: World, host: VirtualHost): Agen
     },
   })
   return sources
+}
+
+/** Returns the API's response to a request that waits for nothing, so that no simulated time passes. */
+export function serveNow(request: OperatorRequest, sources: AgentSources): HttpResponse {
+  return toChangeResponse(carryOutNow(request, sources), request, sources)
 }

@@ -1,7 +1,5 @@
 /** Runs `murmur datacenter remove` against the API of a simulated node. */
 import { expect, test } from '@jest/globals'
-// Imported up front, because on a busy machine a lazy import can outlast the timeout of a command.
-import '../../src/operations/datacenter-removal.ts'
 import { openApi } from '../../src/agent/api/server.ts'
 import { runCli } from '../../src/cli/run.ts'
 import { networkTopologyStrategy } from '../../src/ring/replication.ts'

@@ -1,7 +1,7 @@
 /** A drop leaves no member behind that could acknowledge rows at a quorum level. */
 import { afterEach, expect, test } from '@jest/globals'
 import { World } from '../../simulations/engine/world.ts'
-import { findDropRefusal } from '../../src/operations/guards/drop-guard.ts'
+import { refuseUnsafeDrop } from '../../src/operations/guards/drop-guard.ts'
 import { assertDefined } from '../../src/base/assert.ts'
 import { STORE_KIND_METADATA_KEY } from '../../src/base/metadata-keys.ts'
 import { Random } from '../../src/base/random.ts'
@@ -13,6 +13,9 @@ import { getPlacement } from '../../src/ring/placement.ts'
 import { networkTopologyStrategy } from '../../src/ring/replication.ts'
 import { getRingRecord, getRingView } from '../cluster/simulated/ring-helpers.ts'
 import { ScriptedCluster } from './scripted-cluster.ts'
+import { readClusterState } from '../../src/agent/operator/operator-sources.ts'
+import { encodeRecord } from '../../src/cluster/record/record-codec.ts'
+import { createVirtualAgentSources } from '../agent/virtual-agent.ts'
 
 let cluster = new ScriptedCluster(new World({ seed: 1 }))
 afterEach(() => cluster.close())
@@ -44,7 +47,8 @@ async function createCluster({
 test('a drop is refused exactly if the members that are down meet a quorum level', async () => {
   await createCluster({ lastDc: 'dc2' })
   const host = cluster.world.host('n1')
-  const view = assertDefined(host.node, 'n1').view(cluster.world.now)
+  const state = readClusterState(createVirtualAgentSources(cluster.world, host))
+  const { view } = state
   const ring = getRingRecord(host)
   const random = Random.from(1)
   const verdicts = new Set<boolean>()
@@ -70,7 +74,15 @@ test('a drop is refused exactly if the members that are down meet a quorum level
         ? { ...member, liveness: 'down' as const }
         : member,
     )
-    const refusal = findDropRefusal('shop', { ...ring, keyspaces }, { ...view, members })
+    const refusal = refuseUnsafeDrop(
+      { kind: 'drop', name: 'shop' },
+      {
+        ...state,
+        current: assertDefined(encodeRecord({ ...ring, keyspaces }), 'a record'),
+        view: { ...view, members },
+      },
+      {},
+    )
     expect(refusal !== undefined).toBe(canAcknowledge)
     verdicts.add(canAcknowledge)
   }

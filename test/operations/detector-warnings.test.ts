@@ -2,10 +2,11 @@
 import { expect, test } from '@jest/globals'
 import { warnOfDetectorChange } from '../../src/operations/forecast/detector-warnings.ts'
 import { configurationOf } from '../../src/agent/configuration/configuration.ts'
-import { encodeUniformSettings } from '../../src/agent/configuration/uniform-settings.ts'
-import { BUILD_METADATA_KEY, SETTINGS_METADATA_KEY } from '../../src/base/metadata-keys.ts'
-import { encodeBuild } from '../../src/cluster/changes/wire/build-metadata.ts'
-import { BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import {
+  encodeUniformSettings,
+  findMemberSettings,
+} from '../../src/agent/configuration/uniform-settings.ts'
+import { SETTINGS_METADATA_KEY } from '../../src/base/metadata-keys.ts'
 import type { ConfigEntry } from '../../src/cluster/record/record.ts'
 import type { MemberView } from '../../src/gossip/view.ts'
 import { createGossipView, createMember, fourNodeRing } from '../cluster/views.ts'
@@ -19,7 +20,10 @@ function createAgent(name: string, settings = {}, fields: Partial<MemberView> = 
 function warn(setting: ConfigEntry, members: MemberView[], config: ConfigEntry[] = []) {
   const record = { ...fourNodeRing.record, config }
   const change = { kind: 'configure', ...setting } as const
-  const warnings = warnOfDetectorChange(change, record, createGossipView(...members))
+  const warnings = warnOfDetectorChange(change, record, {
+    view: createGossipView(...members),
+    findSettings: findMemberSettings,
+  })
   return warnings.map(({ code, nodes }) => [code, ...nodes])
 }
 

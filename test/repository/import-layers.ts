@@ -9,7 +9,7 @@ import * as v from 'valibot'
 
 const CORE_LAYERS = [
   ...['src/base', 'src/gossip', 'src/ring', 'src/cluster'],
-  ...['src/locks', 'src/reports', 'src/stops', 'src/node'],
+  ...['src/locks', 'src/reports', 'src/stops', 'src/operations', 'src/node'],
 ]
 const AGENT_LAYERS = [...CORE_LAYERS, 'src/client', 'src/agent']
 
@@ -62,6 +62,7 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
   ],
   'src/reports': ['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/locks'],
   'src/stops': ['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/reports'],
+  'src/operations': ['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/reports'],
   'src/node': ['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/locks', 'src/reports'],
   'src/client': ['src/base'],
   'src/store': ['src/base', 'src/ring', 'src/client'],
@@ -148,7 +149,7 @@ const sublayers: Readonly<Record<string, readonly string[]>> = {
   'src/features/kv/core': ['store', 'requests', 'streaming', 'repair', 'contract'],
   'src/agent': [
     ...['system', 'events', 'keys', 'configuration', 'disk', 'net', 'health'],
-    ...['joining', 'api', 'process', 'runtime'],
+    ...['joining', 'operator', 'api', 'process', 'runtime'],
   ],
   'src/cli': ['terminal', 'client', 'layout', 'queries', 'changes'],
   simulations: ['engine', 'protocols', 'checkers', 'scenarios', 'lessons', 'swarm', 'command'],

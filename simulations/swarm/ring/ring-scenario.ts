@@ -28,7 +28,7 @@ interface ReplicationFactor {
 }
 
 /** An operator's request to a node. Nodes are identified by name. */
-export type OperatorRequest =
+export type ScenarioRequest =
   | ({ readonly kind: 'create'; readonly keyspace: string } & ReplicationFactor)
   | { readonly kind: 'drop keyspace'; readonly keyspace: string }
   /** Changes the replication of a keyspace, by default of the one that clients use. */
@@ -62,7 +62,7 @@ export type TrapEffect = 'crash' | 'stall' | 'cut off' | 'late' | 'slow disk' | 
 
 export type RingAction =
   | Fault
-  | { readonly kind: 'request'; readonly by: string; readonly request: OperatorRequest }
+  | { readonly kind: 'request'; readonly by: string; readonly request: ScenarioRequest }
   /**
    * When a movement reaches its second stage, these nodes crash temporarily, and `by` requests its
    * cancellation, or only that of the join or leave of the node `cancels`.
@@ -184,7 +184,7 @@ export interface ApplicationHostPlan {
 
 export interface RingLongSpan extends LongSpan {
   /** Requested just before the span, so that the change may have to wait for its end. */
-  readonly request?: OperatorRequest
+  readonly request?: ScenarioRequest
 }
 
 export interface RingScenario {
@@ -310,7 +310,7 @@ export function performAction(world: World, action: ScriptedAction): void {
   }
 }
 
-function toRingChange(world: World, request: OperatorRequest, by: string): RingChange | undefined {
+function toRingChange(world: World, request: ScenarioRequest, by: string): RingChange | undefined {
   switch (request.kind) {
     case 'create':
     case 'alter': {
@@ -373,7 +373,7 @@ function toRingChange(world: World, request: OperatorRequest, by: string): RingC
 /** @returns undefined if the successor is not running, which the API refuses */
 function toDecommission(
   world: World,
-  { node, force, to }: Extract<OperatorRequest, { kind: 'decommission' }>,
+  { node, force, to }: Extract<ScenarioRequest, { kind: 'decommission' }>,
 ): RingChange | undefined {
   const leave = { kind: 'leave', hostId: world.host(node).hostId, force } as const
   if (to === undefined) return leave

@@ -12,6 +12,12 @@ import {
 } from '../../base/message.ts'
 import { redactSecrets } from '../../base/secrets.ts'
 import { HttpResponse } from './http-response.ts'
+import { toSentence } from '../../base/sentence.ts'
+import {
+  refuseWithoutRing,
+  type OperatorRefusal,
+  type RefusalCode,
+} from '../../operations/decision.ts'
 
 /**
  * Length limits for a message and for each word or quoted string in it. They matter because a batch
@@ -75,16 +81,26 @@ export function errorResponse(
   return new HttpResponse(status, createErrorBody(code, message, next))
 }
 
-/**
- * @param consequence what is impossible without a ring, to complete the message
- * @param next the next step; by default, to bootstrap a ring
- */
+/** The status of each refusal that is no conflict. */
+const REFUSAL_STATUSES: Partial<Record<RefusalCode, number>> = {
+  'change.malformed': 400,
+  'datacenter.unknown': 404,
+  'node.unknown': 404,
+  'keyspace.late': 504,
+}
+
+export function refusalResponse(
+  { code, why, steps }: OperatorRefusal,
+  status = REFUSAL_STATUSES[code] ?? 409,
+): HttpResponse {
+  return errorResponse(status, code, toSentence(why), steps)
+}
+
 export function noRingResponse(
   consequence: string,
-  next: MessageText | readonly AdvisedStep[] = BOOTSTRAP_ADVICE,
+  next?: StructuredMessage | readonly AdvisedStep[],
 ): HttpResponse {
-  const message = `This agent has not joined a ring yet, so ${consequence}.`
-  return errorResponse(409, 'ring.none', message, next)
+  return refusalResponse(refuseWithoutRing(consequence, next && [next].flat()))
 }
 
 /** @param subject what the agent would otherwise report as absent */
@@ -93,7 +109,3 @@ export function unsynchronizedResponse(subject: string): HttpResponse {
   const next = msg`Try again, or ask another agent. If it lasts, ${command('health')} shows why.`
   return errorResponse(503, 'agent.unsynchronized', message, next)
 }
-
-/** Mentions --wait because operators also submit changes while the ring is still bootstrapping. */
-const BOOTSTRAP_ADVICE = msg`To create a ring, run ${command('cluster bootstrap')}. Add --wait to block until the ring
-    exists.`

@@ -7,17 +7,18 @@ import type { AgentSources } from '../feature.ts'
 import { wallTime } from '../system/clock.ts'
 import { resolveNode, type KnownNode } from '../../operations/resolve-node.ts'
 import { collectFindings } from './ring-reports.ts'
-import { HttpResponse } from './http-response.ts'
+import { refusalResponse } from './error-response.ts'
+import { isRefusal } from '../../operations/decision.ts'
 
 /** Codes of doctor findings that a node is absent or, below, that its peers suspect it. */
 const ABSENCE_CODES = /^node\.(down|outside|banned)$/
 const SUSPICION_CODES = /^(member\.unreached|member\.suspected|node\.stalled|node\.unstable)$/
 
 export function serveExplanation(reference: string, sources: AgentSources) {
-  const subject = resolveNode(reference, sources)
-  if (subject instanceof HttpResponse) return subject
-  const { name, hostId } = subject
   const view = sources.view()
+  const subject = resolveNode(reference, { view, current: sources.record() })
+  if (isRefusal(subject)) return refusalResponse(subject)
+  const { name, hostId } = subject
   // A finding with a host ID may be about another node with the same name.
   const nodeFindings = collectFindings(sources, view, sources.ring(), {
     onlyPresence: true,

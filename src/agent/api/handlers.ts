@@ -15,7 +15,7 @@ import { HttpResponse, ALREADY_SENT } from './http-response.ts'
 import type { RouteRequest, Handlers } from './route-handler.ts'
 import { readBody } from './body.ts'
 import { MAX_BODY_BYTES } from './upload-memory.ts'
-import { serveChangeRequest } from '../operator/drop-wait.ts'
+import { serveChange } from './changes.ts'
 import { findChangeState } from '../../reports/change-state.ts'
 import { addEarlierOutages } from './earlier-outages.ts'
 import { EventStream } from './event-stream.ts'
@@ -123,13 +123,11 @@ export function createKernelRoutes(
       sources.addSeeds(seeds)
       return new HttpResponse(202, { meeting: seeds })
     },
-    'POST /v1/changes': ({ body, request }) => serveChangeRequest(body, request, sources),
+    'POST /v1/changes': ({ body, request }) => serveChange(body, sources, request.headers),
     'GET /v1/changes/:id': ({ params: { id } }) =>
       findChangeState(id, sources.ring()) ?? rejectUnknownChange(id),
-    'POST /v1/datacenters/remove': async ({ body }) => {
-      const { serveDatacenterRemoval } = await import('../../operations/datacenter-removal.ts')
-      return serveDatacenterRemoval(body, sources)
-    },
+    'POST /v1/datacenters/remove': ({ body }) =>
+      serveChange({ kind: 'removeDatacenters', ...body }, sources),
     'PUT /v1/facts/:key': async ({ params, request, response }) => {
       const message = `The metadata value exceeds the limit of ${MAX_BODY_BYTES} bytes.`
       const tooLong = errorResponse(413, 'fact.refused', message, 'Use a smaller value.')

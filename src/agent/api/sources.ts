@@ -2,24 +2,18 @@
  * The interface through which API routes read and control the agent. All values are read at request
  * time.
  */
-import type { AdvisedRejection } from '../../base/advice.ts'
-import type { NodeCommand } from '../../node/node.ts'
-import type { Finding } from '../../reports/finding.ts'
 import type { EncodedRecord } from '../../cluster/record/record-codec.ts'
 import type { ReplicaState } from '../../reports/replica-state.ts'
 import type { KnownRequests } from '../../reports/known-requests.ts'
-import type { RingView } from '../../reports/ring-view.ts'
 import type { ConnectTestResult } from '../../reports/suspected.ts'
-import type { SafeStop } from '../../stops/safe-stop.ts'
 import type { HostId } from '../../gossip/identity.ts'
-import type { Evidence, GossipView } from '../../gossip/view.ts'
-import type { Journal } from '../events/journal.ts'
+import type { Evidence } from '../../gossip/view.ts'
 import type { Log } from '../events/log.ts'
 import type { Counter } from '../system/counter.ts'
 import type { LiveSettings } from '../configuration/live-settings.ts'
 import type { Readiness } from '../health/readiness.ts'
 import type { SeedState } from '../net/seeds.ts'
-import type { Scope } from '../system/scope.ts'
+import type { OperatorSources } from '../operator/operator-sources.ts'
 
 /** How an agent can be stopped. */
 export type StopMode = 'leave' | 'drain' | 'now'
@@ -48,21 +42,11 @@ export interface DataPlaneStatus {
   readonly isStalled?: boolean
 }
 
-export interface ApiSources {
-  /** Owns the timers of request handlers. */
-  readonly scope: Scope
-  /** @param only the members that are needed. The view may lack all others */
-  view(only?: readonly HostId[]): GossipView
-  /** The current ring record, or undefined if there is none yet. */
-  record(): EncodedRecord | undefined
+export interface ApiSources extends OperatorSources {
   /** The `history` of `ring()`, without the cost of describing all peers. */
   history(): readonly EncodedRecord[]
-  /** The node's full ring state, including past records. */
-  ring(): RingView
   /** The requests that were pending here when this node voted on one of the last epochs. */
   getKnownRequests(epoch: number): KnownRequests | undefined
-  /** Why this agent has not joined an existing ring, if that is so. */
-  notInRingFinding(): Finding | undefined
   /** False until this agent has synchronized with its peers. Until then, it denies nothing. */
   knowsCluster(): boolean
   evidence(hostId: HostId): readonly Evidence[]
@@ -73,7 +57,6 @@ export interface ApiSources {
   heldLocks(): { readonly count: number; readonly names: readonly string[] }
   /** The highest fencing token that the lock voters report within a second. It never fails. */
   fetchHighestToken(): Promise<number>
-  readonly journal: Journal
   readonly log: Pick<Log, 'say' | 'writes'>
   readonly settings: LiveSettings
   /** In milliseconds. */
@@ -84,17 +67,11 @@ export interface ApiSources {
   dataPlane(): DataPlaneStatus | undefined
   /** Socket, stream and disk counters since startup. */
   traffic(): readonly Counter[]
-  /**
-   * Submits a command to the node.
-   * @returns the reason if it was rejected, otherwise undefined
-   */
-  command(command: NodeCommand): AdvisedRejection | undefined
   /** The configured and added seeds, without this agent's own addresses. */
   listSeeds(): readonly Pick<SeedState, 'seed' | 'addresses' | 'problem'>[]
   addSeeds(seeds: readonly string[]): void
   /** Records an authenticated operator request. */
   auditOperatorAction(action: OperatorAction): void
-  readonly safeStop: Pick<SafeStop, 'check' | 'stopIfSafe' | 'fetchEpoch'>
   /** Starts stopping the agent, without waiting for it. */
   stop(how: StopMode): void
   /** The API certificate's expiry in epoch milliseconds, or undefined for plain HTTP. */

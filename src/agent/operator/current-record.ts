@@ -10,12 +10,12 @@ import {
   type RingRecord,
 } from '../../cluster/record/record.ts'
 import type { HostId } from '../../gossip/identity.ts'
-import type { ApiSources } from '../api/sources.ts'
+import type { OperatorSources } from './operator-sources.ts'
 
 /** Resolves to true as soon as a majority of the voters has reported no later epoch. */
 export function isCurrentRecord(
   record: RingRecord,
-  sources: ApiSources,
+  sources: OperatorSources,
   timeout: Millis,
 ): Promise<boolean> {
   const { self } = sources.view()

@@ -1,80 +1,44 @@
-/**
- * Keeps rows from being written to a keyspace that is about to vanish. The old keyspace serves
- * requests until its drop is applied, so a drop succeeds only then, and no create of that name
- * succeeds before.
- */
-import type { IncomingMessage } from 'node:http'
-import * as v from 'valibot'
-import type { AdvisedStep } from '../../base/advice.ts'
+/** Waits for a drop. Until it is applied, the old keyspace takes rows that then vanish. */
 import type { Millis } from '../../base/machine.ts'
 import { compareNatural } from '../../base/natural-order.ts'
-import { toSentence } from '../../base/sentence.ts'
-import { acceptedSchema } from '../../client/change-schemas.ts'
-import { DROP_WAIT_MS, RESPOND_ASYNC } from '../../client/keyspace-drop.ts'
-import { createCommandStep } from '../../cluster/plan/step.ts'
 import { findRingMember } from '../../cluster/record/record.ts'
 import type { HostId } from '../../gossip/identity.ts'
+import { refuse, type OperatorRefusal, type Unchanged } from '../../operations/decision.ts'
+import { adviseOnPendingDrop } from '../../operations/guards/drop-guard.ts'
 import { findChangeState } from '../../reports/change-state.ts'
 import type { RingView } from '../../reports/ring-view.ts'
-import { monotonic } from '../system/clock.ts'
-import { rejectChange, type ParsedChangeBody } from '../../operations/change-input.ts'
-import { errorResponse } from '../api/error-response.ts'
-import { HttpResponse } from '../api/http-response.ts'
-import { createPreview, serveRepeatableChange } from '../../operations/if-needed.ts'
-import { listPendingDrops } from '../api/ring-reports.ts'
-import type { ApiSources } from '../api/sources.ts'
+import type { OperatorSources } from './operator-sources.ts'
+import type { Submitted } from './operator.ts'
 
 const POLL_INTERVAL_MS: Millis = 50
 
-/** Serves `POST /v1/changes`. */
-export async function serveChangeRequest(
-  body: ParsedChangeBody,
-  { headers }: Pick<IncomingMessage, 'headers'>,
-  sources: ApiSources,
-): Promise<HttpResponse> {
-  const deadline = monotonic() + DROP_WAIT_MS
-  const rejection = body.kind === 'create' ? rejectWhileDropping(body, sources) : undefined
-  const response = rejection ?? (await serveRepeatableChange(body, sources))
-  if (body.kind !== 'drop' || headers['prefer'] === RESPOND_ASYNC.prefer) return response
-  if (!v.is(acceptedSchema, response.body)) return response
-  const { ids = [], epoch = 0, waitsFor = 'the ring has not decided it' } = response.body
+/** Resolves once all reachable members have applied the drop, to the names of the others. */
+export async function waitForDrop(
+  keyspace: string,
+  accepted: Submitted | Unchanged,
+  sources: OperatorSources,
+  deadline: Millis,
+): Promise<string[] | OperatorRefusal> {
+  const { ids } = accepted
+  const { epoch = 0 } = accepted.kind === 'unchanged' ? accepted : {}
+  const preview = accepted.kind === 'submitted' ? accepted.preview : undefined
+  const waitsFor = preview?.kind === 'waits' ? preview.why : 'the ring has not decided it'
   for (;;) {
     const ring = sources.ring()
     const changes = ids.map((id) => findChangeState(id, ring))
-    const failed = changes.find((each) => each?.state === 'refused' || each?.state === 'cancelled')
-    if (failed !== undefined) {
-      const message = toSentence(`The drop was not applied: ${failed.why.join('; ')}`)
-      return errorResponse(409, `change.${failed.state}`, message, [])
-    }
+    for (const each of changes)
+      if (each?.state === 'refused' || each?.state === 'cancelled')
+        return refuse(`change.${each.state}`, `The drop was not applied: ${each.why.join('; ')}`)
     const ends = changes.map((each) => (each?.state === 'done' ? each.epoch : Infinity))
     const endEpoch = Math.max(epoch, ...ends)
     const laggards = endEpoch === Infinity ? undefined : listMembersBefore(endEpoch, ring)
-    if (laggards?.length === 0) {
-      const unreached = listUnreached(endEpoch, ring, sources.view([]).self)
-      return new HttpResponse(response.status, { ...response.body, unreached })
-    }
-    if (monotonic() < deadline && (await sources.scope.sleep(POLL_INTERVAL_MS))) continue
+    if (laggards?.length === 0) return listUnreached(endEpoch, ring, sources.view([]).self)
+    if (sources.scope.now() < deadline && (await sources.scope.sleep(POLL_INTERVAL_MS))) continue
     const why =
       laggards === undefined ? waitsFor : `${laggards.join(', ')} did not apply it in time`
-    const message = `The drop of ${body.keyspace} is still pending: ${why}. Rows that are written before it ends vanish with it.`
-    return errorResponse(504, 'keyspace.late', message, ids.flatMap(adviseOnPendingDrop))
+    const message = `The drop of ${keyspace} is still pending: ${why}. Rows that are written before it ends vanish with it.`
+    return refuse('keyspace.late', message, ...ids.map(adviseOnPendingDrop))
   }
-}
-
-function rejectWhileDropping(
-  { keyspace, dry }: Extract<ParsedChangeBody, { kind: 'create' }>,
-  sources: ApiSources,
-): HttpResponse | undefined {
-  const drop = listPendingDrops(sources.ring()).find((each) => each.keyspace === keyspace)
-  if (drop === undefined) return undefined
-  const why = `the drop of keyspace ${keyspace} is still pending (${drop.id})`
-  return dry
-    ? createPreview('refused', why)
-    : rejectChange(toSentence(why), adviseOnPendingDrop(drop.id))
-}
-
-function adviseOnPendingDrop(id: string): AdvisedStep[] {
-  return [createCommandStep('to wait for the drop', 'wait', id)]
 }
 
 /** Returns the names of the other members that are not known to have applied an epoch. */

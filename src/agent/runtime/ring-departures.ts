@@ -1,7 +1,4 @@
-/**
- * Takes members out of the ring for an application, which may have no API to ask. The changes pass
- * the same checks as an operator's.
- */
+/** Takes members out of the ring for an application, which may have no API to ask. */
 import { describeSteps, type AdvisedStep } from '../../base/advice.ts'
 import { msg, type MessageText } from '../../base/message.ts'
 import { toSentence } from '../../base/sentence.ts'
@@ -9,17 +6,18 @@ import { getRemovedHosts, type RingChange } from '../../cluster/change-request.t
 import { listMoveParts } from '../../cluster/record/batch.ts'
 import { findRingMember } from '../../cluster/record/record.ts'
 import type { HostId } from '../../gossip/identity.ts'
-import { forecastChange } from '../../operations/forecast/change-forecast.ts'
-import { HttpResponse } from '../api/http-response.ts'
-import { resolveRingMember } from '../../operations/resolve-node.ts'
-import type { ApiSources } from '../api/sources.ts'
 import { OperatorError } from '../failure.ts'
 import { deferred } from '../system/deferred.ts'
+import { decide } from '../../operations/decide.ts'
+import { isRefusal } from '../../operations/decision.ts'
+import { resolveRingMembers } from '../../operations/resolve-node.ts'
+import { readClusterState, type OperatorSources } from '../operator/operator-sources.ts'
+import { carryOutNow } from '../operator/operator.ts'
 
 type Departure = Extract<RingChange, { kind: 'leave' | 'remove' }>
 
 interface DepartureDeps {
-  readonly sources: ApiSources
+  readonly sources: OperatorSources
   warn(text: MessageText): void
 }
 
@@ -46,37 +44,28 @@ export async function leaveRing(
  * @throws {OperatorError} node.unknown, change.refused, agent.stopped
  */
 export async function removeFromRing(deps: DepartureDeps, nodes: readonly string[]): Promise<void> {
-  const hostIds = new Set(nodes.map((node) => resolveDownMember(node, deps.sources)))
-  const change = { kind: 'remove', hostIds: [...hostIds].sort(), loseData: false } as const
+  const hostIds = resolveRingMembers(nodes, readClusterState(deps.sources))
+  if (isRefusal(hostIds)) {
+    const next = 'Pass a host ID from `agent.ring().members`.'
+    throw new OperatorError('node.unknown', toSentence(hostIds.why), next)
+  }
+  const change = { kind: 'remove', hostIds, loseData: false } as const
   checkChange(change, deps)
   await applyChange(change, deps)
-}
-
-function resolveDownMember(node: string, sources: ApiSources): HostId {
-  const hostId = resolveRingMember(node, sources)
-  if (hostId instanceof HttpResponse)
-    throw new OperatorError(
-      'node.unknown',
-      `${node} does not name exactly one member of the ring.`,
-      'Pass a host ID from `agent.ring().members`.',
-    )
-  if (sources.view().members.some((each) => each.hostId === hostId && each.liveness === 'up'))
-    throw createRefusal(`${node} is up`, 'Call `agent.decommission()` in that instance instead.')
-  return hostId
 }
 
 /** Throws if the ring would refuse the change, and warns if it needs an operator to proceed. */
 function checkChange(change: Departure, deps: DepartureDeps): void {
   const { sources } = deps
-  const record = sources.record()
-  if (record === undefined || getProgress(change, sources) !== 'not requested') return
-  const { preview, advisedSteps } = forecastChange([change], record, sources, false)
-  if (preview.kind === 'refused' || preview.kind === 'cycle')
-    throw createRefusal(preview.why, advisedSteps)
+  if (getProgress(change, sources) !== 'not requested') return
+  const decision = decide({ kind: 'intend', change }, readClusterState(sources))
+  if (decision.kind === 'refused') throw createRefusal(decision.why, decision.steps)
+  const { preview, advisedSteps = [] } = decision.kind === 'allowed' ? decision : {}
+  if (preview?.kind === 'refused') throw createRefusal(preview.why, advisedSteps)
   // The application would hand over its work now, and stay a member for as long as the join takes.
-  if (preview.reason?.code === 'wait.running-join')
+  if (preview?.reason?.code === 'wait.running-join')
     throw createRefusal(preview.why, 'Try again when that join has completed.')
-  if (preview.kind === 'waits' && advisedSteps.length > 0)
+  if (preview?.kind === 'waits' && advisedSteps.length > 0)
     deps.warn(msg`A change of the ring has to wait: ${preview.why}. ${describeSteps(advisedSteps)}`)
 }
 
@@ -88,8 +77,8 @@ async function applyChange(change: Departure, deps: DepartureDeps): Promise<void
   const { sources } = deps
   const { signal } = sources.scope
   if (!signal.aborted && getProgress(change, sources) === 'not requested') {
-    const rejection = sources.command({ kind: 'intend', change })
-    if (rejection !== undefined) throw createRefusal(rejection.reason, rejection.steps ?? [])
+    const outcome = carryOutNow({ kind: 'intend', change }, sources)
+    if (outcome.kind === 'refused') throw createRefusal(outcome.why, outcome.steps)
   }
   const ended = deferred<undefined>()
   const update = (): void => {
@@ -118,7 +107,7 @@ async function applyChange(change: Departure, deps: DepartureDeps): Promise<void
 
 function getProgress(
   change: Departure,
-  sources: ApiSources,
+  sources: OperatorSources,
 ): 'not requested' | 'requested' | 'done' {
   const record = sources.record()?.record
   const remaining = listDeparting(change).filter((id) => record && findRingMember(record, id))

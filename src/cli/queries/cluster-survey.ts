@@ -1,9 +1,5 @@
 /** Reads from one agent what `murmur simulate cluster` needs to know about its cluster. */
-import {
-  applyOverrides,
-  parseSettings,
-  type MemberSettings,
-} from '../../agent/configuration/uniform-settings.ts'
+import { applyOverrides, parseSettings } from '../../agent/configuration/uniform-settings.ts'
 import { SETTINGS_METADATA_KEY } from '../../base/metadata-keys.ts'
 import { compareNatural } from '../../base/natural-order.ts'
 import { isDetectorSetting } from '../../cluster/detector-overrides.ts'
@@ -13,6 +9,7 @@ import { callAgent } from '../client/api.ts'
 import { resolveTargetUrl } from '../client/target.ts'
 import type { CommandContext } from '../command-context.ts'
 import { fetchClusterSettings } from './fetch-cluster-settings.ts'
+import type { MemberSettings } from '../../reports/member-settings.ts'
 
 export interface SurveyedMember {
   readonly name: string

@@ -30,13 +30,12 @@ import { findRingMember, type RingRecord } from '../../cluster/record/record.ts'
 import { getCommandLineName } from '../../cluster/recovery-advice.ts'
 import type { GossipView } from '../../gossip/view.ts'
 import { listDownMembers } from '../../reports/cluster-description.ts'
-import { addDropOverrides } from '../guards/drop-guard.ts'
+import { addDropOverrides } from '../guards/unreached-replicas.ts'
 import { warnOfDetectorChange, type DetectorWarning } from './detector-warnings.ts'
-import type { SilentSeedsWarning } from '../../agent/api/silent-seeds.ts'
 import { warnOfDifferentSuccessor, type SuccessorWarning } from './successor-warning.ts'
-import type { ApiSources } from '../../agent/api/sources.ts'
 import { endMoves } from '../../cluster/changes/preview/removal-prediction.ts'
 import { createCommandStep } from '../../cluster/plan/step.ts'
+import type { StateInRing } from '../request.ts'
 
 export interface ChangeForecast {
   /** A `cycle` is rejected by this agent alone: the planner would let it wait forever. */
@@ -62,16 +61,15 @@ interface DownNodeWarning {
  */
 export function forecastChange(
   changes: readonly RingChange[],
-  record: EncodedRecord,
-  sources: ApiSources,
+  state: StateInRing,
   isDryRun: boolean,
 ): ChangeForecast {
-  const view = sources.view()
-  const { pendingRequests } = sources.ring()
+  const { view, current: record } = state
+  const { pendingRequests } = state.ring
   const isAbsent = (hostId: string): boolean =>
     !view.members.some((each) => each.hostId === hostId && isLiveMember(each))
   const together = withPendingJoins(changes, record.record, pendingRequests, isAbsent)
-  const { preview, advisedSteps } = forecastOutcome(together, record, sources, isDryRun)
+  const { preview, advisedSteps } = forecastOutcome(together, state, isDryRun)
   const outcome = { preview, advisedSteps: addDropOverrides(advisedSteps, record.record, view) }
   if (preview.kind !== 'done' && preview.kind !== 'waits') return { ...outcome, warnings: [] }
   const loads = getMemberLoads(view)
@@ -83,7 +81,7 @@ export function forecastChange(
     ...warnOfDownLeavers(changes, record.record, view),
     ...(changes.some(({ kind }) => kind === 'drop') ? warnOfUnreached(record.record, view) : []),
     ...changes.flatMap((change) => warnOfDifferentSuccessor(change, record.record)),
-    ...changes.flatMap((change) => warnOfDetectorChange(change, record.record, view)),
+    ...changes.flatMap((change) => warnOfDetectorChange(change, record.record, state)),
     ...risks,
   ]
   // A real request needs the costly prediction only if other decommissions may rule it out.
@@ -142,12 +140,10 @@ function warnOfUnreached(record: RingRecord, view: GossipView): DownNodeWarning[
 
 function forecastOutcome(
   changes: readonly RingChange[],
-  record: EncodedRecord,
-  sources: ApiSources,
+  state: StateInRing,
   isDryRun: boolean,
 ): Omit<ChangeForecast, 'warnings'> {
-  const view = sources.view()
-  const ring = sources.ring()
+  const { view, ring, current: record } = state
   const liveHostIds = new Set(view.members.filter(isLiveMember).map(({ hostId }) => hostId))
   const nonVoting = findNonVotingMembers(ring)
   const isDown = (hostId: string): boolean => !liveHostIds.has(hostId)

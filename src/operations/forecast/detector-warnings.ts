@@ -7,12 +7,9 @@ import { detectorSettings, type DetectorSettings } from '../../gossip/detector/d
 import { isLiveMember } from '../../gossip/member-status.ts'
 import { learnsRing } from '../../gossip/role.ts'
 import { findSettingConflicts } from '../../gossip/setting-conflicts.ts'
-import type { GossipView, MemberView } from '../../gossip/view.ts'
-import {
-  findMemberSettings,
-  followsDetectorOverrides,
-  toGossipSettings,
-} from '../../agent/configuration/uniform-settings.ts'
+import type { MemberView } from '../../gossip/view.ts'
+import { toGossipSettings, type MemberSettings } from '../../reports/member-settings.ts'
+import type { ClusterState } from '../request.ts'
 
 /** The API returns this as JSON, so the field names and the codes are frozen. */
 export interface DetectorWarning {
@@ -22,18 +19,21 @@ export interface DetectorWarning {
 }
 
 type SettingName = keyof DetectorSettings
+type Agent = MemberView & { readonly settings: MemberSettings | undefined }
 
 export function warnOfDetectorChange(
   change: RingChange,
   record: RingRecord,
-  { members }: GossipView,
+  { view, findSettings }: Pick<ClusterState, 'view' | 'findSettings'>,
 ): DetectorWarning[] {
   if (change.kind !== 'configure' || !isDetectorSetting(change.name)) return []
   const { name, value } = change
   const config = record.config.filter((entry) => entry.name !== name)
   const overrides = parseDetectorOverrides(value === '' ? config : [...config, { name, value }])
-  const live = members.filter(isLiveMember)
-  const followers = live.filter(learnsRing)
+  const live = view.members.filter(isLiveMember)
+  const followers = live
+    .filter(learnsRing)
+    .map((member) => ({ ...member, settings: findSettings(member) }))
   const wanted = overrides[name]
   const ofValue =
     wanted === undefined
@@ -56,9 +56,9 @@ export function warnOfDetectorChange(
 /** Reports the conflicts that involve the detector, each once with the agents that would have it. */
 function warnOfConflicts(
   overrides: Partial<DetectorSettings>,
-  agents: readonly MemberView[],
+  agents: readonly Agent[],
 ): DetectorWarning[] {
-  return [...Map.groupBy(agents, findMemberSettings)].flatMap(([own, group]) =>
+  return [...Map.groupBy(agents, ({ settings }) => settings)].flatMap(([own, group]) =>
     (own ? findSettingConflicts({ ...toGossipSettings(own), ...overrides }) : [])
       .filter(({ settings }) => settings.some(isDetectorSetting))
       .map(({ description }) => ({
@@ -81,29 +81,16 @@ function warnOfConflicts(
 function describeReplacedValues(
   name: SettingName,
   wanted: number,
-  stored: number | undefined,
-  agents: readonly MemberView[],
+  agents: readonly Agent[],
 ): DetectorWarning[] {
-  const format = (value: number): string => `${value} ${detectorSettings[name].unit}`.trim()
-  const getInForce = (agent: MemberView): number | undefined => {
-    const own = findMemberSettings(agent)
-    return stored ?? (own && toGossipSettings(own)[name])
-  }
-  return [...Map.groupBy(agents, getInForce)].flatMap(([inForce, group]): DetectorWarning[] => {
-    if (inForce === undefined || inForce === wanted) return []
-    const nodes = toNames(group)
-    const replaced = `the ${name} of ${format(inForce)} that is in force on ${formatList(nodes)}`
-    if (inForce > wanted)
-      return [
-        {
-          code: 'setting-lowered',
-          what: `${format(wanted)} is less tolerant than ${replaced}`,
-          nodes,
-        },
-      ]
-    const what = `${format(wanted)} overrides ${replaced}`
-    return stored === undefined ? [{ code: 'own-values', what, nodes }] : []
-  })
+  const getGiven = (agent: Agent): number => Number(agent.settings?.changed[name] ?? -Infinity)
+  return [...Map.groupBy(agents, getGiven)]
+    .filter(([own]) => own > wanted)
+    .map(([own, group]) => ({
+      code: 'setting-lowered',
+      what: `${wanted} is less tolerant than the ${name} of ${own} that it overrides on ${formatList(toNames(group))}`,
+      nodes: toNames(group),
+    }))
 }
 
 function warnOfOthers(name: SettingName, others: readonly MemberView[]): DetectorWarning[] {
@@ -115,8 +102,8 @@ function warnOfOthers(name: SettingName, others: readonly MemberView[]): Detecto
   return [{ code: 'setting-not-followed', what, nodes }]
 }
 
-function describeOwnValues(name: SettingName, agents: readonly MemberView[]): DetectorWarning[] {
-  const known = [...Map.groupBy(agents, findMemberSettings)].flatMap(([own, group]) => {
+function describeOwnValues(name: SettingName, agents: readonly Agent[]): DetectorWarning[] {
+  const known = [...Map.groupBy(agents, ({ settings }) => settings)].flatMap(([own, group]) => {
     const value = own && toGossipSettings(own)[name]
     return value === undefined ? [] : group.map((agent) => ({ name: agent.name, value }))
   })

@@ -1,11 +1,10 @@
-/** The response of an application host to a request that only a member of the ring can serve. */
+/** An application host refuses the requests that only a member of the ring can serve. */
 import { splitAddress } from '../../base/address.ts'
 import { findRingMember } from '../../cluster/record/record.ts'
 import { isOnApplicationHost } from '../../gossip/gossip-only.ts'
 import { isLiveMember } from '../../gossip/member-status.ts'
-import { errorResponse } from '../../agent/api/error-response.ts'
-import type { HttpResponse } from '../../agent/api/http-response.ts'
-import type { ApiSources } from '../../agent/api/sources.ts'
+import { refuse, type OperatorRefusal } from '../decision.ts'
+import type { ClusterState } from '../request.ts'
 
 const MAX_NAMED_MEMBERS = 5
 
@@ -13,19 +12,17 @@ const MAX_NAMED_MEMBERS = 5
  * Returns undefined on any other agent.
  * @param requests what is refused, as in "requests for rows"
  */
-export function rejectOnApplicationHost(
-  sources: Pick<ApiSources, 'view' | 'record'>,
-  code: string,
+export function refuseOnApplicationHost(
+  { view, current }: Pick<ClusterState, 'view' | 'current'>,
   requests: string,
-): HttpResponse | undefined {
-  const view = sources.view()
+): OperatorRefusal | undefined {
   if (!isOnApplicationHost(view)) return undefined
-  const record = sources.record()?.record
+  const record = current?.record
   const members = view.members
     .filter((each) => isLiveMember(each) && record && findRingMember(record, each.hostId))
     .slice(0, MAX_NAMED_MEMBERS)
     .map(({ name, address }) => `${name} (${splitAddress(address)?.host})`)
   const named = members.length === 0 ? '' : `: ${members.join(', ')}`
   const message = `This agent is an application host, which takes no ${requests}.`
-  return errorResponse(409, code, message, `Send the request to a member of the ring${named}.`)
+  return refuse('change.refused', message, `Send the request to a member of the ring${named}.`)
 }

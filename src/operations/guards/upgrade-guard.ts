@@ -2,20 +2,20 @@
  * Decides whether the feature level may rise beside the application hosts. The planner knows only the
  * members, but an older host could no longer follow the ring, and a level never falls.
  */
-import { manualStep } from '../../base/advice.ts'
 import { formatList } from '../../base/format-list.ts'
 import { describeReason } from '../../cluster/record/reason-text.ts'
-import type { RingRecord } from '../../cluster/record/record.ts'
-import type { GossipView } from '../../gossip/view.ts'
 import { findBuild } from '../../reports/build-info.ts'
 import { listApplicationHosts } from '../../reports/cluster-description.ts'
-import type { Refusal } from '../change-input.ts'
+import type { RingChange } from '../../cluster/change-request.ts'
+import { refuse, type OperatorRefusal } from '../decision.ts'
+import type { StateInRing } from '../request.ts'
 
-export function findUpgradeRefusal(
-  requested: number,
-  record: RingRecord,
-  view: GossipView,
-): Refusal | undefined {
+export function refuseUnsafeUpgrade(
+  change: RingChange,
+  { view, current: { record } }: StateInRing,
+): OperatorRefusal | undefined {
+  if (change.kind !== 'upgrade') return undefined
+  const requested = change.features
   const older = listApplicationHosts(view).flatMap((host) => {
     const supported = findBuild(host)?.featureLevel ?? requested
     return supported < requested ? { node: host.name, supported } : []
@@ -24,9 +24,6 @@ export function findUpgradeRefusal(
   if (first === undefined || requested <= record.features) return undefined
   const reason = { code: 'level.unsupported', ...first, requested } as const
   const names = formatList(older.map(({ node }) => node))
-  return {
-    why: describeReason(reason),
-    reason,
-    steps: [manualStep(`Upgrade or stop ${names} first`)],
-  }
+  const refusal = refuse('change.refused', describeReason(reason), `Upgrade or stop ${names} first`)
+  return { ...refusal, reason }
 }

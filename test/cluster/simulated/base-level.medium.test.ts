@@ -3,8 +3,8 @@ import { expect, test } from '@jest/globals'
 import type { VirtualHost } from '../../../simulations/engine/host.ts'
 import { createInitialRecord } from '../../../simulations/engine/preloaded-ring.ts'
 import { World } from '../../../simulations/engine/world.ts'
-import { toRingChange } from '../../../src/operations/change-input.ts'
-import { HttpResponse } from '../../../src/agent/api/http-response.ts'
+import { decide } from '../../../src/operations/decide.ts'
+import { readClusterState } from '../../../src/agent/operator/operator-sources.ts'
 import { BUILD_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
 import { encodeBuild } from '../../../src/cluster/changes/wire/build-metadata.ts'
 import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.ts'
@@ -116,8 +116,10 @@ test('a replacement that the API accepts before the rise is not too old after it
   world.start(successor, [first.address])
   world.run(60_000)
   const body = { kind: 'replace', node: 'n3', by: 'n4', acceptDataLoss: false, dry: false } as const
-  const change = toRingChange(body, createVirtualAgentSources(world, first), getRingRecord(first))
-  if (change instanceof HttpResponse) throw new Error(JSON.stringify(change.body))
+  const decision = decide(body, readClusterState(createVirtualAgentSources(world, first)))
+  const [command] = decision.kind === 'allowed' ? decision.commands : []
+  if (command?.kind !== 'intend') throw new Error(JSON.stringify(decision))
+  const { change } = command
   expect(getRingRecord(first).features).toBe(14)
   start(nth(hosts, 1))
   waitForRingRecord(world, [first], ({ features }) => features === 15)

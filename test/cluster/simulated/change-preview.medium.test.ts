@@ -3,8 +3,6 @@ import { expect, test } from '@jest/globals'
 import * as v from 'valibot'
 import type { VirtualHost } from '../../../simulations/engine/host.ts'
 import { World } from '../../../simulations/engine/world.ts'
-import { serveChange } from '../../../src/agent/api/changes.ts'
-import { serveDatacenterRemoval } from '../../../src/operations/datacenter-removal.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
 import { changeSchemas } from '../../../src/client/change-schemas.ts'
 import {
@@ -15,7 +13,7 @@ import {
 import { encodeLoad } from '../../../src/cluster/changes/wire/load-metadata.ts'
 import { encodeReplicaState } from '../../../src/reports/replica-state.ts'
 import { formatReplicationOption, networkTopologyStrategy } from '../../../src/ring/replication.ts'
-import { createVirtualAgentSources } from '../../agent/virtual-agent.ts'
+import { createVirtualAgentSources, serveNow } from '../../agent/virtual-agent.ts'
 import { nth } from '../../gossip/simulated/cluster-helpers.ts'
 import { diagnoseAt } from './doctor-helpers.ts'
 import {
@@ -84,10 +82,7 @@ test.each([
   const { world, sources } = createCluster(FOUR_NODES, { dc1: 3 })
   if (body.kind === 'remove') crash(world, 'n4')
   const request = (dry: boolean) =>
-    serveChange(
-      body.kind === 'remove' ? { ...body, nodes: ['n4'], dry } : { ...body, dry },
-      sources,
-    )
+    serveNow(body.kind === 'remove' ? { ...body, nodes: ['n4'], dry } : { ...body, dry }, sources)
 
   publishSpace(world, 30)
   expect(request(true).body).not.toHaveProperty('warnings')
@@ -101,8 +96,8 @@ test.each([
 
 test('the dry run of a removal streams all that the dead node had, from live replicas', () => {
   const { world, sources } = createCluster([...FOUR_NODES, 'dc1'], { dc1: 3 })
-  const preview = (body: Parameters<typeof serveChange>[0]) => {
-    const { plan } = v.parse(changeSchemas.preview, serveChange(body, sources).body)
+  const preview = (body: Parameters<typeof serveNow>[0]) => {
+    const { plan } = v.parse(changeSchemas.preview, serveNow(body, sources).body)
     return assertDefined(plan?.copies[0], 'a plan')
   }
   const leave = { kind: 'leave', node: 'n4', force: false, dry: true } as const
@@ -118,7 +113,7 @@ test('the dry run of a removal streams all that the dead node had, from live rep
 test('an open batch reports a decommission that its dry run refuses, if no join follows', () => {
   const { world, first, sources } = createCluster(FOUR_NODES, { dc1: 3 })
   const request = (node: string, dry: boolean, force = false) =>
-    serveChange({ kind: 'leave', node, force, dry }, sources).body
+    serveNow({ kind: 'leave', node, force, dry }, sources).body
   configure(world, { batchWindow: '20' })
   request('n4', false)
   world.run(3000)
@@ -146,7 +141,7 @@ test.each([{ node: 'n4' }, { nodes: ['n4'] }])(
   (target) => {
     const { world, sources } = createCluster(FOUR_NODES, { dc1: 3 })
     const request = (dry: boolean) =>
-      serveChange({ kind: 'leave', ...target, force: false, dry }, sources).body
+      serveNow({ kind: 'leave', ...target, force: false, dry }, sources).body
     expect(request(true)).not.toHaveProperty('warnings')
     crash(world, 'n4')
     const warnings = [{ code: 'node-down', node: 'n4' }]
@@ -202,7 +197,7 @@ test('autoReplace keeps a lost rack that the replicas need, and its removal by h
   expect(getRingRecord(first).members).toHaveLength(6)
 
   const removal = { nodes: ['n5', 'n6'], acceptDataLoss: false, dry: true }
-  expect(serveChange({ kind: 'remove', ...removal }, sources).body).toMatchObject({
+  expect(serveNow({ kind: 'remove', ...removal }, sources).body).toMatchObject({
     verdict: 'done',
     warnings: [{ code: 'too-few-racks', keyspace: 'shop', dc: 'dc1' }],
   })
@@ -251,7 +246,7 @@ test('the dry run of a removal says that it would wait because another replica h
   for (const entry of metadata) world.sendCommand(world.host('n2'), { kind: 'publish', ...entry })
   crash(world, 'n4')
   const request = (acceptDataLoss: boolean, dry: boolean) =>
-    serveChange({ kind: 'remove', nodes: ['n4'], acceptDataLoss, dry }, sources).body
+    serveNow({ kind: 'remove', nodes: ['n4'], acceptDataLoss, dry }, sources).body
   const argv = ['murmur', 'remove', 'n4', '--accept-data-loss']
   expect(request(false, true)).toMatchObject({
     verdict: 'waits',
@@ -263,7 +258,13 @@ test('the dry run of a removal says that it would wait because another replica h
 
 const TWO_DATACENTERS = [...Array<string>(6).fill('dc1'), 'dc2', 'dc2', 'dc2']
 const DC2 = ['n7', 'n8', 'n9']
-const REMOVAL = { datacenters: ['dc2'], alsoRemove: [], acceptDataLoss: true, dry: false }
+const REMOVAL = {
+  kind: 'removeDatacenters',
+  datacenters: ['dc2'],
+  alsoRemove: [],
+  acceptDataLoss: true,
+  dry: false,
+} as const
 const WITH_N3 = expect.arrayContaining([
   expect.objectContaining({
     argv: ['murmur', 'datacenter', 'remove', 'dc2', '--accept-data-loss', '--also-remove', 'n3'],
@@ -271,7 +272,7 @@ const WITH_N3 = expect.arrayContaining([
 ])
 
 function expectRemovalWithN3({ world, first, sources }: ReturnType<typeof createCluster>): void {
-  expect(serveDatacenterRemoval({ ...REMOVAL, alsoRemove: ['n3'] }, sources).status).toBe(202)
+  expect(serveNow({ ...REMOVAL, alsoRemove: ['n3'] }, sources).status).toBe(202)
   world.run(DETECTION_MS)
   const record = getRingRecord(first)
   expect(listRingMembers(record)).toEqual(['n1', 'n2', 'n4', 'n5', 'n6'])
@@ -284,12 +285,12 @@ test('a datacenter removal that needs a dead survivor is refused with the comman
   const { world, first, sources } = cluster
   publishSpace(world, 0)
   crash(world, 'n3', ...DC2)
-  const { status, body } = serveDatacenterRemoval(REMOVAL, sources)
+  const { status, body } = serveNow(REMOVAL, sources)
   expect(status).toBe(409)
   expect(body).toMatchObject({ error: { code: 'datacenter.survivors', steps: WITH_N3 } })
   expect(getRingView(first).localRequests).toEqual([])
 
-  const dryRun = serveDatacenterRemoval({ ...REMOVAL, alsoRemove: ['n3'], dry: true }, sources)
+  const dryRun = serveNow({ ...REMOVAL, alsoRemove: ['n3'], dry: true }, sources)
   const warning = expect.objectContaining({ code: 'too-little-space' })
   expect(dryRun.body).toMatchObject({ warnings: expect.arrayContaining([warning]) })
   expectRemovalWithN3(cluster)
@@ -307,7 +308,7 @@ test('a datacenter removal that waits for a survivor outlasts a removal of that 
   expect(waiting?.steps).toEqual(WITH_N3)
 
   const request = (dry: boolean) =>
-    serveChange({ kind: 'remove', nodes: ['n3'], acceptDataLoss: false, dry }, sources)
+    serveNow({ kind: 'remove', nodes: ['n3'], acceptDataLoss: false, dry }, sources)
   expect(request(true).body).toMatchObject({ verdict: 'refused', steps: WITH_N3 })
   expect(request(false).body).toMatchObject({ error: { code: 'change.refused', steps: WITH_N3 } })
 

@@ -3,8 +3,6 @@ import { expect, test } from '@jest/globals'
 import { restoreRing } from '../../../src/cluster/changes/wire/durable-ring.ts'
 import { removeDatacenter } from '../../../simulations/swarm/ring/datacenter-removal/removal-episode.ts'
 import type { VirtualHost } from '../../../simulations/engine/host.ts'
-import { serveChange } from '../../../src/agent/api/changes.ts'
-import { serveDatacenterRemoval } from '../../../src/operations/datacenter-removal.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
 import { planDatacenterRemoval } from '../../../src/cluster/changes/recovery/datacenter-removal.ts'
 import { getKeyspaceLabel } from '../../../src/cluster/record/record.ts'
@@ -13,7 +11,7 @@ import { ClusterView } from '../../../src/features/kv/core/cluster-view.ts'
 import { findRoundRejection } from '../../../src/features/kv/core/repair/round-admission.ts'
 import { computeRepairSegments } from '../../../src/features/kv/core/repair/segment.ts'
 import { formatReplicationOption, networkTopologyStrategy } from '../../../src/ring/replication.ts'
-import { createVirtualAgentSources } from '../../agent/virtual-agent.ts'
+import { createVirtualAgentSources, serveNow } from '../../agent/virtual-agent.ts'
 import { getGossipView, nth } from '../../gossip/simulated/cluster-helpers.ts'
 import { bootstrapDatacenters, type DatacenterCluster } from './datacenter-helpers.ts'
 import { diagnoseAt } from './doctor-helpers.ts'
@@ -127,21 +125,27 @@ test('without a quorum, a dry run of remove points to the removal of the datacen
 
   const argv = ['murmur', 'datacenter', 'remove', 'dc2', '--accept-data-loss']
   const change = { kind: 'remove' as const, nodes: ['n2'], acceptDataLoss: true, dry: true }
-  expect(serveChange(change, sources).body).toMatchObject({
+  expect(serveNow(change, sources).body).toMatchObject({
     verdict: 'waits',
     plan: null,
     steps: expect.arrayContaining([expect.objectContaining({ argv })]),
   })
 
-  const request = { datacenters: ['dc2'], alsoRemove: [], acceptDataLoss: false, dry: false }
-  expect(serveDatacenterRemoval({ ...request, dry: true }, sources).body).toMatchObject({
+  const request = {
+    kind: 'removeDatacenters',
+    datacenters: ['dc2'],
+    alsoRemove: [],
+    acceptDataLoss: false,
+    dry: false,
+  } as const
+  expect(serveNow({ ...request, dry: true }, sources).body).toMatchObject({
     recovery: true,
     nodes: ['n2'],
     keyspaces: [{ keyspace: 'shop', after: 'dc1=1', withoutReplica: 0, withoutQuorum: 32 }],
   })
-  expect(serveDatacenterRemoval(request, sources).status).toBe(409)
+  expect(serveNow(request, sources).status).toBe(409)
   expect(getRingView(first).recovery).toBeUndefined()
-  expect(serveDatacenterRemoval({ ...request, acceptDataLoss: true }, sources).status).toBe(202)
+  expect(serveNow({ ...request, acceptDataLoss: true }, sources).status).toBe(202)
   waitForRingRecord(world, [first], ({ members }) => members.length === 1)
 })
 
@@ -207,7 +211,7 @@ test('a removal is rejected unless the datacenter is known and down, and the sur
         fenced: [],
       },
     )
-    return result.kind === 'rejected' ? result.code : result.lost.length
+    return result.kind === 'refused' ? result.code : result.lost.length
   }
 
   expect(plan(['dc2'], 'n1 n2')).toBe(2)
@@ -260,9 +264,15 @@ test('a recovery that waits for a dead survivor completes once that is removed t
   world.run(DETECTION_MS)
   expect(getRingView(first).recovery?.waitingFor).toEqual([dead.hostId])
 
-  const request = { datacenters: ['dc2'], alsoRemove: ['n5'], acceptDataLoss: true, dry: false }
+  const request = {
+    kind: 'removeDatacenters',
+    datacenters: ['dc2'],
+    alsoRemove: ['n5'],
+    acceptDataLoss: true,
+    dry: false,
+  } as const
   const sources = createVirtualAgentSources(world, first)
-  expect(serveDatacenterRemoval(request, sources).status).toBe(202)
+  expect(serveNow(request, sources).status).toBe(202)
   waitForRingRecord(world, [first, tieBreaker], ({ keyspaces }) =>
     keyspaces.every(({ replication }) => formatReplicationOption(replication) === 'dc1=1'),
   )

@@ -5,8 +5,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { injectFault } from '../../../simulations/engine/fault.ts'
 import { World } from '../../../simulations/engine/world.ts'
-import { serveChange } from '../../../src/agent/api/changes.ts'
-import type { ParsedChangeBody } from '../../../src/operations/change-input.ts'
+import type { OperatorRequest } from '../../../src/operations/request.ts'
 import { BUILD_METADATA_KEY, REQUESTS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
 import {
   createChangeRequest,
@@ -17,7 +16,7 @@ import { encodeBuild } from '../../../src/cluster/changes/wire/build-metadata.ts
 import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
 import { Node } from '../../../src/node/node.ts'
 import { findChangeState } from '../../../src/reports/change-state.ts'
-import { createVirtualAgentSources } from '../../agent/virtual-agent.ts'
+import { createVirtualAgentSources, serveNow } from '../../agent/virtual-agent.ts'
 import { findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 import { diagnoseAt } from './doctor-helpers.ts'
 import {
@@ -65,8 +64,8 @@ function createRing(racks = FIVE_NODES, initialLevel = MAX_FEATURE_LEVEL) {
       world.after(STREAM_MS, () => world.sendCommand(host, { kind: 'copied', move: event.move }))
   }
   /** Returns the reply, with the ID of the agent's latest request. */
-  const request = (body: ParsedChangeBody, by = 'n3') => {
-    const reply = serveChange(body, createVirtualAgentSources(world, world.host(by))).body
+  const request = (body: OperatorRequest, by = 'n3') => {
+    const reply = serveNow(body, createVirtualAgentSources(world, world.host(by))).body
     return { ...(reply as object), id: getRingView(world.host(by)).localRequests.at(-1)?.id ?? '' }
   }
   return {

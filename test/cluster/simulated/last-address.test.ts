@@ -6,6 +6,7 @@ import { World } from '../../../simulations/engine/world.ts'
 import { listKnownNodes } from '../../../src/operations/resolve-node.ts'
 import { createVirtualAgentSources } from '../../agent/virtual-agent.ts'
 import { waitForRingRecord } from './ring-helpers.ts'
+import { readClusterState } from '../../../src/agent/operator/operator-sources.ts'
 
 const MIN_TOMBSTONE_AGE_MS = 60_000
 
@@ -33,7 +34,7 @@ test.each([
     const listShownAddresses = () =>
       [
         n1.node?.status(world.now).nodes ?? [],
-        listKnownNodes(createVirtualAgentSources(world, n1)),
+        listKnownNodes(readClusterState(createVirtualAgentSources(world, n1))),
       ].map((nodes) => nodes.find(({ hostId }) => hostId === n3.hostId)?.address)
     for (let outage = 0; outage < 2; outage++) {
       for (const host of world.live) world.crash(host)

@@ -24,9 +24,8 @@ import {
   startJoiningHost,
   submitChange,
 } from './ring-helpers.ts'
-import { serveChange } from '../../../src/agent/api/changes.ts'
 import { createMovesReport } from '../../../src/agent/api/moves-report.ts'
-import { createVirtualAgentSources } from '../../agent/virtual-agent.ts'
+import { createVirtualAgentSources, serveNow } from '../../agent/virtual-agent.ts'
 import type { NodeOptions } from '../../../src/node/node-components.ts'
 import { leaveRing } from '../../../src/agent/runtime/ring-departures.ts'
 
@@ -139,7 +138,7 @@ describe('a standby agent', () => {
       acceptDataLoss: false,
       dry: false,
     } as const
-    expect(serveChange(body, createVirtualAgentSources(world, n1)).status).toBe(202)
+    expect(serveNow(body, createVirtualAgentSources(world, n1)).status).toBe(202)
     expect(finish()).toEqual(['n1', 'n2', 's1'])
   })
 
@@ -208,12 +207,12 @@ test('the API previews an exchange, accepts one for each node, and lists it as o
   const { world, n1 } = createRing(3, { standbys: 2 })
   const sources = createVirtualAgentSources(world, n1)
   const leave = { kind: 'leave', force: false, dry: false } as const
-  const request = (node: string, to: string) => serveChange({ ...leave, node, to }, sources).status
-  expect(serveChange({ ...leave, node: 'n3', to: 's1', dry: true }, sources).body).toMatchObject({
+  const request = (node: string, to: string) => serveNow({ ...leave, node, to }, sources).status
+  expect(serveNow({ ...leave, node: 'n3', to: 's1', dry: true }, sources).body).toMatchObject({
     verdict: 'done',
     plan: { copies: [{ flows: [{ from: 'n3', to: 's1' }] }] },
   })
-  expect(serveChange({ ...leave, nodes: ['n2', 'n3'], to: 's1' }, sources).status).toBe(400)
+  expect(serveNow({ ...leave, nodes: ['n2', 'n3'], to: 's1' }, sources).status).toBe(400)
   expect([request('n3', 's9'), request('n3', 'n2'), request('n3', 's1')]).toEqual([404, 409, 202])
   expect([request('n2', 's1'), request('n3', 's2')]).toEqual([409, 409])
   world.run(5000)
@@ -235,7 +234,7 @@ test('a running join lets only as many decommissions wait as it makes possible',
   world.run(8000)
   const sources = createVirtualAgentSources(world, n1)
   const request = (node: string) =>
-    serveChange({ kind: 'leave', node, force: false, dry: false }, sources).status
+    serveNow({ kind: 'leave', node, force: false, dry: false }, sources).status
   expect(['n2', 'n3'].map(request)).toEqual([202, 409])
 })
 
@@ -245,12 +244,12 @@ test('an open batch accepts too many decommissions only before its first join', 
   world.run(3000)
   const sources = createVirtualAgentSources(world, n1)
   const request = (node: string) =>
-    serveChange({ kind: 'leave', node, force: false, dry: false }, sources).status
+    serveNow({ kind: 'leave', node, force: false, dry: false }, sources).status
   expect(['n3', 'n4'].map(request)).toEqual([202, 202])
   startJoiningHost(world, 'joiner')
   world.run(5000)
   expect(
-    serveChange({ kind: 'leave', node: 'n2', force: false, dry: true }, sources).body,
+    serveNow({ kind: 'leave', node: 'n2', force: false, dry: true }, sources).body,
   ).toMatchObject({ verdict: 'refused' })
   expect(request('n2')).toBe(409)
   expect(finish().sort()).toEqual(['joiner', 'n1', 'n2'])

@@ -5,8 +5,6 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { formatStep } from '../../../src/base/advice.ts'
-// Imported up front, because on a busy machine a lazy import can outlast the timeout of a command.
-import '../../../src/agent/api/changes.ts'
 import { openApi } from '../../../src/agent/api/server.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
 import { runCli } from '../../../src/cli/run.ts'

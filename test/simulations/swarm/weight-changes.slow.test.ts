@@ -3,12 +3,12 @@ import { expect, test } from '@jest/globals'
 import { drawRingScenario } from '../../../simulations/swarm/ring/generators/draw-ring.ts'
 import { RingRun } from '../../../simulations/swarm/ring/ring-run.ts'
 import type {
-  OperatorRequest,
+  ScenarioRequest,
   RingScenario,
   RingStep,
 } from '../../../simulations/swarm/ring/ring-scenario.ts'
 
-const requestAt = (at: number, by: string, request: OperatorRequest): RingStep => ({
+const requestAt = (at: number, by: string, request: ScenarioRequest): RingStep => ({
   at,
   action: { kind: 'request', by, request },
 })

@@ -67,7 +67,7 @@ const COMPLETION_TIMEOUT_MS: Millis = 360_000
  * Runs the operator's dry run and then the command on a host.
  * @returns undefined if the removal is rejected
  */
-export function removeDatacenters(
+function removeDatacenters(
   world: World,
   host: VirtualHost,
   request: DatacenterRemovalRequest,
@@ -81,7 +81,7 @@ export function removeDatacenters(
     hasUnusableDisk: (hostId) => node.hasUnusableDisk(hostId),
     fenced: node.lazyRingView().recovery?.lost ?? [],
   })
-  if (plan.kind === 'rejected') return undefined
+  if (plan.kind === 'refused') return undefined
   const { pendingRequests } = node.lazyRingView()
   const preview = previewDatacenterRemoval(plan, request.datacenters, record, pendingRequests)
   for (const command of plan.commands) world.sendCommand(host, command)

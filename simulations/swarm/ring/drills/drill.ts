@@ -10,7 +10,7 @@ import { DEFAULT_TOKENS } from '../../../../src/ring/weight.ts'
 import { getPlacement } from '../../../../src/ring/placement.ts'
 import type { VirtualHost } from '../../../engine/host.ts'
 import type { RingCluster } from '../ring-cluster.ts'
-import { performAction, type OperatorRequest } from '../ring-scenario.ts'
+import { performAction, type ScenarioRequest } from '../ring-scenario.ts'
 import { GOSSIP_SPREAD_MS } from './agent-verdicts.ts'
 import { losesRows } from './combinations.ts'
 import { checkDoctor } from './doctor-checks.ts'
@@ -266,7 +266,7 @@ class DrillRun {
     this.request({ kind: 'remove', node: dead.name, loseData: true })
   }
 
-  private request(request: OperatorRequest): void {
+  private request(request: ScenarioRequest): void {
     const by = this.random.pick(this.cluster.members).name
     performAction(this.cluster.world, { kind: 'request', by, request })
   }

@@ -8,7 +8,7 @@ import type { PlannedNode } from '../../../engine/scenario.ts'
 import { drawDisturbance } from './draw-disturbances.ts'
 import { withExternalStores } from './draw-external-stores.ts'
 import { withRepair } from './draw-repair.ts'
-import type { OperatorRequest, RingAction, RingScenario, RingStep } from '../ring-scenario.ts'
+import type { ScenarioRequest, RingAction, RingScenario, RingStep } from '../ring-scenario.ts'
 
 /** One in this many seeds of the ring swarm draws such a scenario. */
 const SEEDS_PER_SCENARIO = 10
@@ -134,6 +134,6 @@ export function drawBatchFault(
   }
 }
 
-export function requestAtN1(request: OperatorRequest): RingAction {
+export function requestAtN1(request: ScenarioRequest): RingAction {
   return { kind: 'request', by: 'n1', request }
 }

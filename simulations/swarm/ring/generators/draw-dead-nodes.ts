@@ -5,7 +5,7 @@
 import type { Millis } from '../../../../src/base/machine.ts'
 import { Random } from '../../../../src/base/random.ts'
 import type { PlannedNode } from '../../../engine/scenario.ts'
-import type { OperatorRequest, RingScenario, RingStep } from '../ring-scenario.ts'
+import type { ScenarioRequest, RingScenario, RingStep } from '../ring-scenario.ts'
 
 /** One in this many seeds of the ring swarm draws such a scenario. */
 const SEEDS_PER_SCENARIO = 16
@@ -186,6 +186,6 @@ function crash(at: Millis, ...nodes: string[]): RingStep {
 }
 
 /** n1 never fails, and receives the operator's requests. */
-function requestAt(at: Millis, request: OperatorRequest): RingStep {
+function requestAt(at: Millis, request: ScenarioRequest): RingStep {
   return { at, action: { kind: 'request', by: 'n1', request } }
 }

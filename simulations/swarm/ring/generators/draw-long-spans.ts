@@ -2,13 +2,13 @@
 import type { Random } from '../../../../src/base/random.ts'
 import { drawLongSpans } from '../../long-spans.ts'
 import { FAST_DISK_MS } from '../ring-cluster.ts'
-import type { OperatorRequest, RingScenario } from '../ring-scenario.ts'
+import type { ScenarioRequest, RingScenario } from '../ring-scenario.ts'
 
 export function withLongSpans(scenario: RingScenario, random: Random): RingScenario {
   if (!hasIdleMoments(scenario) || !canRepeatChecks(scenario)) return scenario
   const names = scenario.nodes.slice(0, scenario.initialSize).map(({ name }) => name)
   const longSpans = drawLongSpans(random, names).map((longSpan) => {
-    const requests: OperatorRequest[] = [
+    const requests: ScenarioRequest[] = [
       { kind: 'rebalance' },
       { kind: 'decommission', node: random.pick(names), force: false },
     ]

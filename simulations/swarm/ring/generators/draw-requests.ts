@@ -6,7 +6,7 @@
  */
 import type { Millis } from '../../../../src/base/machine.ts'
 import { Random } from '../../../../src/base/random.ts'
-import type { RingAction, OperatorRequest, RingScenario, RingStep } from '../ring-scenario.ts'
+import type { RingAction, ScenarioRequest, RingScenario, RingStep } from '../ring-scenario.ts'
 
 const MINUTE: Millis = 60_000
 /** The number of settings that fit into a ring record. */
@@ -169,6 +169,6 @@ function drawMetadataAtQuota(random: Random): RingStep[] {
   ]
 }
 
-function requestAt(by: string, request: OperatorRequest): RingAction {
+function requestAt(by: string, request: ScenarioRequest): RingAction {
   return { kind: 'request', by, request }
 }

@@ -5,7 +5,7 @@
  */
 import type { Millis } from '../../../../src/base/machine.ts'
 import { Random } from '../../../../src/base/random.ts'
-import type { OperatorRequest, RingAction, RingScenario, RingStep } from '../ring-scenario.ts'
+import type { ScenarioRequest, RingAction, RingScenario, RingStep } from '../ring-scenario.ts'
 
 /** Each action follows the previous one after the given pause. */
 type Script = readonly (readonly [pause: Millis, action: RingAction])[]
@@ -56,7 +56,7 @@ export function drawRevisions(seed: number, scenarioName: RevisionScenarioName):
 }
 
 /** n1 accepts `stale` while it is cut off. The others get `later`, and then n1 returns. */
-function strandAtN1(random: Random, stale: OperatorRequest, later: readonly RingAction[]): Script {
+function strandAtN1(random: Random, stale: ScenarioRequest, later: readonly RingAction[]): Script {
   const span = (later.length + 2) * SETTLE_MS
   const stop: Script = random.int(2) === 0 ? [[500, { kind: 'crash', nodes: ['n1'] }]] : []
   const restarted = random.pick([[], NODES.slice(1)])
@@ -98,7 +98,7 @@ function drawRevisedReplication(random: Random): Script {
 
 /** The second request queues behind the movement of the first, which the operator then cancels. */
 function drawRepeatedChange(random: Random): Script {
-  const request = random.pick<OperatorRequest>([
+  const request = random.pick<ScenarioRequest>([
     { kind: 'remove', node: 'n6', loseData: false },
     { kind: 'alter', replicationFactor: 4 },
   ])
@@ -122,6 +122,6 @@ function drawOrphanedDecommission(random: Random): Script {
   ]
 }
 
-function requestAt(by: string, request: OperatorRequest): RingAction {
+function requestAt(by: string, request: ScenarioRequest): RingAction {
   return { kind: 'request', by, request }
 }

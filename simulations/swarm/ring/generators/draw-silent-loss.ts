@@ -6,7 +6,7 @@
 import type { Millis } from '../../../../src/base/machine.ts'
 import { Random } from '../../../../src/base/random.ts'
 import { DEFAULT_TOKENS } from '../../../../src/ring/weight.ts'
-import type { OperatorRequest, RingScenario, RingStep } from '../ring-scenario.ts'
+import type { ScenarioRequest, RingScenario, RingStep } from '../ring-scenario.ts'
 
 const SEEDS_PER_SILENT_LOSS = 8
 /** Only rows below a purge watermark are lost, so clients write and repair runs for this long first. */
@@ -33,7 +33,7 @@ interface Movement {
 const startAt = (at: Millis, nodes: readonly string[]): RingStep => {
   return { at, action: { kind: 'start', nodes } }
 }
-const requestAt = (at: Millis, request: OperatorRequest): RingStep => {
+const requestAt = (at: Millis, request: ScenarioRequest): RingStep => {
   return { at, action: { kind: 'request', by: 'n1', request } }
 }
 const alterTo = (replicationFactor: number) => requestAt(0, { kind: 'alter', replicationFactor })

@@ -4,7 +4,7 @@ import type { Random } from '../../../../src/base/random.ts'
 import type { PlannedNode } from '../../../engine/scenario.ts'
 import type { ScenarioSize } from './draw-size.ts'
 import { drawPersistentSlowdown, drawDisturbance } from './draw-disturbances.ts'
-import type { RingAction, OperatorRequest, RingStep } from '../ring-scenario.ts'
+import type { RingAction, ScenarioRequest, RingStep } from '../ring-scenario.ts'
 
 const STEP_KINDS = [
   'join',
@@ -273,7 +273,7 @@ function drawOperatorAction(
   return { kind: 'request', by, request: drawRequest(random, kind, node) }
 }
 
-function drawRequest(random: Random, kind: StepKind, node: string): OperatorRequest {
+function drawRequest(random: Random, kind: StepKind, node: string): ScenarioRequest {
   switch (kind) {
     case 'decommission':
       return { kind, node, force: random.int(2) === 0 }

@@ -22,7 +22,8 @@ import { parseRowQuery, type RowQuery } from './row-query.ts'
 import { RowSlicer } from './row-slicer.ts'
 import { putRow, getRow, getReplicas } from './single-rows.ts'
 import { getWriteCost, MAX_BATCH_COST, type RowLimits } from './write-admission.ts'
-import { rejectOnApplicationHost } from '../../../operations/guards/application-host.ts'
+import { refuseOnApplicationHost } from '../../../operations/guards/application-host.ts'
+import { errorResponse } from '../../../agent/api/error-response.ts'
 
 /** Memory reserved for a row before it is read and its size is known. Most rows are smaller. */
 const ESTIMATED_ROW_BYTES: number = 64 * 1024
@@ -145,10 +146,11 @@ class RowApi {
     handle: (kv: KeyValue, rowQuery: RowQuery) => T,
   ): T | HttpResponse {
     const { kv } = this.sources
-    if (kv === undefined)
-      return (
-        rejectOnApplicationHost(this.sources, 'kv.off', 'requests for rows') ?? rejectKvDisabled()
-      )
+    if (kv === undefined) {
+      const state = { view: this.sources.view(), current: this.sources.record() }
+      const refusal = refuseOnApplicationHost(state, 'requests for rows')
+      return refusal ? errorResponse(409, 'kv.off', refusal.why, refusal.steps) : rejectKvDisabled()
+    }
     const rowQuery = parseRowQuery(params.keyspace, query)
     return rowQuery instanceof HttpResponse ? rowQuery : handle(kv, rowQuery)
   }

@@ -2,14 +2,13 @@
  * Keeps new fencing tokens above a lost cluster's: a snapshot records the highest token, and a
  * restore calls `POST /v1/fencing-floor`.
  */
-import { rejectChange } from '../../../operations/change-input.ts'
-import { errorResponse } from '../../../agent/api/error-response.ts'
+import { carryOutNow } from '../../../agent/operator/operator.ts'
+import { errorResponse, refusalResponse } from '../../../agent/api/error-response.ts'
 import { HttpResponse } from '../../../agent/api/http-response.ts'
 import type { Handlers, RouteRequest } from '../../../agent/api/route-handler.ts'
 import type { ApiSources } from '../../../agent/api/sources.ts'
 import { monotonic } from '../../../agent/system/clock.ts'
 import type { Millis } from '../../../base/machine.ts'
-import { toSentence } from '../../../base/sentence.ts'
 import { toBallotTime, toClockBallot } from '../../../locks/clock-ballot.ts'
 import { HIGHEST_BALLOT_NAME } from '../../../locks/lock.ts'
 import { createNoResponseError, type LockRingView } from './lock-error.ts'
@@ -62,9 +61,8 @@ async function raiseFloor(
   if (ring.record() === undefined) return toLockErrorResponse(createNoResponseError('ring', ring))
   // If the floor is that high already, only its handover may still have to end.
   if (time > (ring.record()?.locks?.floor ?? 0)) {
-    const rejection = sources.command({ kind: 'intend', change: { kind: 'raiseFloor', time } })
-    if (rejection !== undefined)
-      return rejectChange(toSentence(rejection.reason), rejection.steps ?? [])
+    const outcome = carryOutNow({ kind: 'intend', change: { kind: 'raiseFloor', time } }, sources)
+    if (outcome.kind === 'refused') return refusalResponse(outcome)
   }
   const deadline = monotonic() + FLOOR_TIMEOUT_MS
   do {

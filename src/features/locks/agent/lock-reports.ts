@@ -25,8 +25,9 @@ import {
   rejectInvalidLockName,
   toLockErrorResponse,
 } from './lock-routes.ts'
-import { errorResponse } from '../../../agent/api/error-response.ts'
+import { refusalResponse, errorResponse } from '../../../agent/api/error-response.ts'
 import { NO_WAIT, type Scope } from '../../../agent/system/scope.ts'
+import { isRefusal } from '../../../operations/decision.ts'
 
 // ---- Routes ----
 
@@ -61,10 +62,13 @@ export function createLockReportHandlers(locks: AgentLocks, sources: ApiSources)
  */
 function resolveHolder(reference: string, sources: ApiSources): string | HttpResponse {
   if (reference === '') return reference
-  const matches = findMatchingNodes(listKnownNodes(sources), reference)
+  const matches = findMatchingNodes(
+    listKnownNodes({ view: sources.view(), current: sources.record() }),
+    reference,
+  )
   if (matches.some(({ name }) => name === reference)) return reference
   const node = selectOnlyMatch(matches, reference)
-  return node instanceof HttpResponse ? node : (node?.hostId ?? reference)
+  return isRefusal(node) ? refusalResponse(node) : (node?.hostId ?? reference)
 }
 
 function respondOk(body: object): HttpResponse {

@@ -1,9 +1,6 @@
 /**
  * Helpers that run `murmur doctor` and other CLI commands against a host of the simulated network.
  */
-// Imported up front, because on a busy machine a lazy import takes longer than a command's request
-// timeout.
-import '../../../../src/agent/api/changes.ts'
 import { openApi } from '../../../../src/agent/api/server.ts'
 import { getStepCommand, type AdvisedStep } from '../../../../src/base/advice.ts'
 import { assertDefined } from '../../../../src/base/assert.ts'

@@ -1,0 +1,168 @@
+/** Each request that is refused is refused at every entrance, and changes nothing. */
+import { describe, expect, test } from '@jest/globals'
+import { runAdvisedCommand } from '../../simulations/swarm/ring/simulated-parts/advised-commands.ts'
+import { serveChange } from '../../src/agent/api/changes.ts'
+import { removeFromRing, leaveRing } from '../../src/agent/runtime/ring-departures.ts'
+import { STORE_KIND_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import type { RingChange } from '../../src/cluster/change-request.ts'
+import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import type { OperatorRequest } from '../../src/operations/request.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { AssembledCluster } from '../agent/assembled-cluster.ts'
+
+type Agent = ReturnType<AssembledCluster['agent']>
+
+interface Case {
+  readonly title: string
+  readonly at?: string
+  readonly code?: string
+  readonly request: OperatorRequest
+  /** The same for `agent.command`. */
+  readonly change?: (idOf: (name: string) => string) => RingChange
+  readonly library?: (agent: Agent) => Promise<void>
+  /** The same for the swarm's operator. */
+  readonly line?: string
+}
+
+const removal = (node: string) => ({
+  request: { kind: 'remove', nodes: [node], acceptDataLoss: false } as const,
+  change: (idOf: (name: string) => string): RingChange => ({
+    kind: 'remove',
+    hostIds: [idOf(node)],
+    loseData: false,
+  }),
+  library: (agent: Agent) => removeFromRing(agent, [node]),
+  line: `remove ${node}`,
+})
+
+const CASES: readonly Case[] = [
+  { title: 'a removal at an application host', at: 'web', ...removal('n3') },
+  { title: 'the removal of a member that is up', ...removal('n2') },
+  {
+    title: "a datacenter's removal at an application host",
+    at: 'web',
+    request: {
+      kind: 'removeDatacenters',
+      datacenters: ['dc2'],
+      alsoRemove: [],
+      acceptDataLoss: true,
+      dry: false,
+    },
+    change: (idOf) => ({
+      kind: 'remove',
+      hostIds: [idOf('n3')],
+      loseData: true,
+      datacenters: ['dc2'],
+    }),
+    line: 'datacenter remove dc2 --accept-data-loss',
+  },
+  {
+    title: 'a setting at an application host',
+    at: 'web',
+    request: { kind: 'configure', name: 'app.color', value: 'blue' },
+    change: () => ({ kind: 'configure', name: 'app.color', value: 'blue' }),
+  },
+  {
+    title: 'a decommission that leaves too few replicas',
+    request: { kind: 'leave', force: false },
+    change: (idOf) => ({ kind: 'leave', hostId: idOf('n1'), force: false }),
+    library: (agent) => leaveRing(agent, false, () => Promise.resolve()),
+  },
+  {
+    title: 'a drop beside a replica that is down',
+    code: 'keyspace.replicas-down',
+    request: { kind: 'drop', keyspace: 'shop' },
+    change: () => ({ kind: 'drop', name: 'shop' }),
+  },
+  {
+    title: 'an upgrade beside an older agent',
+    request: { kind: 'upgrade' },
+    change: () => ({ kind: 'upgrade', features: MAX_FEATURE_LEVEL }),
+    line: 'config upgrade',
+  },
+]
+
+/** n1 and n2 are in dc1. n3 is in dc2, and down. The ring can be upgraded, but `web` is too old. */
+async function createCluster(): Promise<AssembledCluster> {
+  const cluster = new AssembledCluster(3)
+  const { world } = cluster
+  const startMembers = async (featureLevel: number): Promise<void> => {
+    for (const [name, dc] of Object.entries({ n1: 'dc1', n2: 'dc1', n3: 'dc2' })) {
+      const host = world.hosts.find((each) => each.name === name) ?? world.add(name, { dc })
+      if (host.node !== undefined) world.crash(host)
+      const agent = cluster.start(name, { featureLevel })
+      agent.call(() => agent.publish(STORE_KIND_METADATA_KEY, Buffer.from('kv')))
+    }
+    await cluster.waitForRing(3)
+  }
+  const submit = async (change: RingChange): Promise<void> => {
+    world.sendCommand(world.host('n1'), { kind: 'intend', change })
+    await world.runAsync(5000)
+  }
+  await startMembers(BASE_FEATURE_LEVEL)
+  await startMembers(MAX_FEATURE_LEVEL)
+  cluster.start('web', { standby: true, ephemeral: true, featureLevel: BASE_FEATURE_LEVEL })
+  await submit({
+    kind: 'create',
+    name: 'shop',
+    replication: networkTopologyStrategy({ dc1: 2, dc2: 1 }),
+  })
+  world.crash(world.host('n3'))
+  await world.runAsync(20_000)
+  return cluster
+}
+
+let shared: Promise<AssembledCluster> | undefined
+
+describe.each(CASES)(
+  '$title',
+  ({ at = 'n1', code = 'change.refused', request, change, library, line }) => {
+    /** A refusal changes nothing, which this checks, so all tests can share one cluster. */
+    async function enter<T>(
+      action: (agent: Agent, cluster: AssembledCluster) => T | Promise<T>,
+    ): Promise<T> {
+      const cluster = await (shared ??= createCluster())
+      const agent = cluster.agent(at)
+      const result = agent.call(() => action(agent, cluster))
+      expect(agent.sources.ring().localRequests).toEqual([])
+      return result
+    }
+
+    test('is refused by the API', async () => {
+      const response = await enter(({ sources }) => serveChange(request, sources))
+      expect(response).toMatchObject({ status: 409, body: { error: { code } } })
+    })
+
+    test('is refused in a dry run', async () => {
+      const dryRun = { ...request, dry: true }
+      const { status, body } = await enter(({ sources }) => serveChange(dryRun, sources))
+      expect(body).toMatchObject(status === 200 ? { verdict: 'refused' } : { error: { code } })
+    })
+
+    if (change !== undefined)
+      test('is refused as a command', async () => {
+        const reason = await enter((agent, { world }) =>
+          agent.command({ kind: 'intend', change: change((name) => world.host(name).hostId) }),
+        )
+        expect(reason).toEqual(expect.any(String))
+      })
+
+    if (library !== undefined)
+      test('is refused by the library', () =>
+        expect(enter(library)).rejects.toMatchObject({ code }))
+
+    if (line !== undefined)
+      test("is refused to the swarm's operator", async () => {
+        const argv = ['murmur', ...line.split(' ')]
+        const reason = await enter((_, { world }) => runAdvisedCommand(world, world.host(at), argv))
+        expect(reason).toEqual(expect.any(String))
+      })
+  },
+)
+
+test('a command takes the override of the API', async () => {
+  const agent = (await createCluster()).agent('n1')
+  const change = { kind: 'drop', name: 'shop' } as const
+  expect(agent.command({ kind: 'intend', change, acceptDataLoss: true })).toBeUndefined()
+  expect(agent.sources.ring().localRequests).toMatchObject([{ change }])
+})
