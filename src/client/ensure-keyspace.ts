@@ -1,12 +1,15 @@
 /** Creates a keyspace when an application starts, which all its instances may do at once. */
 import type { AgentRequests } from './agent-requests.ts'
 import { ClientError } from './client-error.ts'
+import { DROP_WAIT_MS } from './keyspace-drop.ts'
 import type { ChangeBody } from './request-schemas.ts'
 import { abortableSleep } from './when-aborted.ts'
 
 type CreateRequest = Extract<ChangeBody, { readonly kind: 'create' }>
 
 const POLL_INTERVAL_MS = 100
+/** The refusals that end once a ring exists, or a member returns. */
+const RETRIED_CODES: ReadonlySet<string> = new Set(['ring.none', 'keyspace.drop-unreached'])
 
 /** @see Client.ensureKeyspace */
 export async function ensureKeyspace(
@@ -30,7 +33,7 @@ export async function ensureKeyspace(
       continue
     }
     if (keyspaces.some(({ name }) => name === body.keyspace)) return
-    if (outcome instanceof ClientError && outcome.code !== 'ring.none') throw outcome
+    if (outcome instanceof ClientError && !RETRIED_CODES.has(outcome.code)) throw outcome
     if (outcome !== undefined && !(performance.now() < deadline))
       throw outcome instanceof ClientError ? outcome : createLateError(body, outcome.waitsFor)
     if (outcome === undefined || outcome instanceof ClientError)
@@ -53,7 +56,11 @@ async function requestCreation(
   signal: AbortSignal | undefined,
 ) {
   try {
-    const response = await requests.callAny('POST /v1/changes', { body }, { signal })
+    const response = await requests.callAny(
+      'POST /v1/changes',
+      { body },
+      { extraTimeoutMs: DROP_WAIT_MS },
+    )
     const waitsFor = 'waitsFor' in response ? response.waitsFor : undefined
     return { waitsFor: typeof waitsFor === 'string' ? waitsFor : undefined }
   } catch (error) {

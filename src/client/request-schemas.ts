@@ -105,6 +105,10 @@ const change = v.variant('kind', [
       'Its name: up to 48 letters, digits and underscores.',
     ),
     replication: replicationFactors,
+    acceptDataLoss: described(
+      v.optional(v.boolean()),
+      'Proceed even if the drop of a former keyspace with this name has missed a quorum of the replicas of a range.',
+    ),
     ifNeeded,
     dry,
   }),

@@ -14,7 +14,7 @@ export type RefusalCode =
   | DatacenterRefusalCode
   | `change.${'cancelled' | 'malformed' | 'refused'}`
   | 'datacenter.unconfirmed'
-  | `keyspace.${'late' | 'replicas-down'}`
+  | `keyspace.${'drop-unreached' | 'late' | 'replicas-down'}`
   | `node.${'ambiguous' | 'unknown'}`
   | `ring.${'none' | 'stale'}`
   | 'seed.silent'
@@ -22,6 +22,8 @@ export type RefusalCode =
 export interface OperatorRefusal extends Refusal<RefusalCode> {
   /** The code and values with which a dry run reports this. Without them, the dry run fails too. */
   readonly reason?: { readonly code: string }
+  /** Set if members that are up only have to catch up, so that the agent waits before it refuses. */
+  readonly isTransient?: boolean
 }
 
 /** The cluster is as requested, or on its way there. */

@@ -22,6 +22,7 @@ import {
 import { refuseUnsafeUpgrade } from './guards/upgrade-guard.ts'
 import type { NamedChange, RequestOf, ChangeFlags, StateInRing } from './request.ts'
 import { resolveRingMembers } from './resolve-node.ts'
+import { refuseReusedName } from './guards/name-reuse.ts'
 
 type Guard = (
   change: RingChange,
@@ -35,6 +36,7 @@ const GUARDS: readonly Guard[] = [
   refuseUnfitReplacement,
   refuseLiveTarget,
   refuseWhileDropping,
+  refuseReusedName,
   refuseUnsafeDrop,
   refuseUnsafeUpgrade,
 ]

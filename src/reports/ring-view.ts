@@ -63,6 +63,11 @@ export interface RingView {
    */
   readonly voided?: readonly ChangeRequest[]
   readonly peers: readonly PeerView[]
+  /**
+   * The highest epoch seen from each member that is absent. Unlike `peers`, it outlasts a restart.
+   * @internal
+   */
+  readonly absentEpochs?: ReadonlyMap<HostId, number>
   /** When the countdown of autoReplace began, for each member whose countdown runs. */
   readonly autoReplaceFrom?: ReadonlyMap<HostId, WallMillis>
   /** Other rings that this node has encountered. */
@@ -129,6 +134,16 @@ function findCountdownStarts(
   return starts
 }
 
+function findAbsentEpochs(
+  { log, highWaterMarks }: RingConsensus,
+  peers: Peers,
+): Map<HostId, number> {
+  const absent = (log.current?.record.members ?? []).filter(
+    ({ hostId }) => !peers.isPresent(hostId),
+  )
+  return new Map(absent.map(({ hostId }) => [hostId, highWaterMarks.getEpoch(hostId)]))
+}
+
 export function createRingView(
   consensus: RingConsensus,
   peers: Peers,
@@ -160,6 +175,7 @@ export function createRingView(
     refused: requests.history.refused,
     voided: requests.history.voided,
     peers: views,
+    absentEpochs: findAbsentEpochs(consensus, peers),
     autoReplaceFrom: findCountdownStarts(current?.record, peers, wallTime),
     foreignRings: learner.foreignRings.all,
     unconfirmedRecords: learner.candidates.unconfirmed,

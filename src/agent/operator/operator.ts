@@ -1,6 +1,7 @@
 /** Carries out an operator's request: asks `decide`, waits where that may help, and submits the commands. */
-import type { AdvisedRejection } from '../../base/advice.ts'
+import { formatRejection, type AdvisedRejection } from '../../base/advice.ts'
 import type { Millis } from '../../base/machine.ts'
+import { DROP_WAIT_MS } from '../../client/keyspace-drop.ts'
 import { decide, explainRejection } from '../../operations/decide.ts'
 import { UNCONFIRMED_RECORD, type Allowed, type Decision } from '../../operations/decision.ts'
 import type { ClusterState, OperatorRequest } from '../../operations/request.ts'
@@ -10,6 +11,7 @@ import { readClusterState, type OperatorSources } from './operator-sources.ts'
 /** An agent is briefly behind after each epoch. It waits for less than a client's timeout. */
 const CATCH_UP_TIMEOUT_MS: Millis = 3000
 const CATCH_UP_POLL_MS: Millis = 500
+const PEER_POLL_MS: Millis = 100
 
 /** An allowed request whose commands the node has accepted. */
 export interface Submitted extends Omit<Allowed, 'kind'> {
@@ -25,10 +27,17 @@ export async function carryOut(
   sources: OperatorSources,
 ): Promise<RequestOutcome> {
   const { scope } = sources
-  const deadline = scope.now() + CATCH_UP_TIMEOUT_MS
+  const start = scope.now()
+  const deadline = start + CATCH_UP_TIMEOUT_MS
   let confirmedEpoch: number | undefined
   for (;;) {
     const outcome = carryOutNow(request, sources, { ...readClusterState(sources), confirmedEpoch })
+    if (
+      isTransient(outcome) &&
+      scope.now() < start + DROP_WAIT_MS &&
+      (await scope.sleep(PEER_POLL_MS))
+    )
+      continue
     if (outcome !== UNCONFIRMED_RECORD) return outcome
     const record = sources.record()?.record
     const remainingMs = Math.max(deadline - scope.now(), CATCH_UP_POLL_MS)
@@ -36,6 +45,32 @@ export async function carryOut(
       confirmedEpoch = record.epoch
     else if (scope.now() >= deadline || !(await scope.sleep(CATCH_UP_POLL_MS))) return outcome
   }
+}
+
+/**
+ * Carries out a request for a caller that cannot wait, and returns the reason if it is refused at once.
+ * @param onRefused called if it has to wait for other members, and is refused afterwards
+ */
+export function carryOutInBackground(
+  request: OperatorRequest,
+  sources: OperatorSources,
+  onRefused: (reason: string) => void,
+): string | undefined {
+  const findReason = (outcome: RequestOutcome): string | undefined =>
+    outcome.kind === 'refused'
+      ? formatRejection({ reason: outcome.why, steps: outcome.steps })
+      : undefined
+  const outcome = carryOutNow(request, sources)
+  if (!isTransient(outcome)) return findReason(outcome)
+  sources.scope.spawn(async () => {
+    const reason = findReason(await carryOut(request, sources))
+    if (reason !== undefined) onRefused(reason)
+  })
+  return undefined
+}
+
+function isTransient(outcome: RequestOutcome): boolean {
+  return outcome.kind === 'refused' && outcome.isTransient === true
 }
 
 /**

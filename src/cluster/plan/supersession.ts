@@ -102,12 +102,17 @@ export function wasCancelledSince({ settled }: RingRecord, move: Move, since: nu
   return settled.some(({ epoch, effect }) => epoch >= since && effect?.subject === subject)
 }
 
-/** Whether the record lists a drop of a keyspace with this name after this epoch. */
-export function wasDroppedAfter({ settled }: RingRecord, name: string, after: number): boolean {
+/** Returns the epochs of the drops of keyspaces with this name, as far as the record lists them. */
+export function listDropEpochs({ settled }: RingRecord, name: string): number[] {
   const subject = hashSubject({ kind: 'drop', name })
-  return settled.some(
-    ({ epoch, effect }) => epoch > after && effect?.kind === 'drop' && effect.subject === subject,
+  return settled.flatMap(({ epoch, effect }) =>
+    effect?.kind === 'drop' && effect.subject === subject ? epoch : [],
   )
+}
+
+/** Whether the record lists a drop of a keyspace with this name after this epoch. */
+export function wasDroppedAfter(record: RingRecord, name: string, after: number): boolean {
+  return listDropEpochs(record, name).some((epoch) => epoch > after)
 }
 
 /** Whether the ring already is, or is becoming, what the request asks for. */

@@ -37,6 +37,11 @@ export class VoterHighWaterMarks {
     return this.isDirty ? this.writeAt : NEVER
   }
 
+  /** Returns 0 for an unknown member. */
+  getEpoch(hostId: HostId): number {
+    return this.highest.get(hostId)?.epoch ?? 0
+  }
+
   observe(hostId: HostId, { epoch, voteCount }: PersistedProgress): void {
     const current = this.highest.get(hostId) ?? { epoch: 0, voteCount: 0 }
     if (epoch <= current.epoch && voteCount <= current.voteCount) return

@@ -229,14 +229,29 @@ export function keyspaceDraft(
       kind === 'create'
         ? [{ name: 'name', label: 'Name', value: name }, replicationField]
         : [replicationField],
+    ...(kind === 'create' && {
+      risk: 'Reuse the name of a dropped keyspace even if replicas that are cut off could lose rows',
+    }),
     hasPreview: true,
-    request: ({ values }) => {
+    request: ({ values, isRiskAccepted }) => {
       const named = values['name'] ?? name
       const wanted = (values['replication'] ?? '').trim().replaceAll(/ *= */g, '=')
       const factors = parseReplicationOption(wanted, dcs)
       const request = createRingRequest(
-        { kind, keyspace: named, replication: typeof factors === 'string' ? {} : factors },
-        formatCommand('keyspace', kind, named, '--replication', wanted),
+        {
+          kind,
+          keyspace: named,
+          replication: typeof factors === 'string' ? {} : factors,
+          ...(isRiskAccepted && { acceptDataLoss: true }),
+        },
+        formatCommand(
+          'keyspace',
+          kind,
+          named,
+          '--replication',
+          wanted,
+          isRiskAccepted ? '--accept-data-loss' : '',
+        ),
       )
       if (typeof factors === 'string')
         return { ...request, problem: `Replication factor: ${factors}.` }

@@ -12,4 +12,6 @@ export interface RestoreOptions extends QueryOptions {
   readonly keyspace?: string
   /** Restore the verified rows of a corrupt file. */
   readonly partial?: true
+  /** Passed on to the creation of each keyspace. */
+  readonly acceptDataLoss?: true
 }

@@ -3,13 +3,14 @@ import { STORE_KIND_METADATA_KEY } from '../../../../base/metadata-keys.ts'
 import { escapeText } from '../../../../base/escape-text.ts'
 import { command, msg, setting } from '../../../../base/message.ts'
 import { toSentence } from '../../../../base/sentence.ts'
-import { callAgent } from '../../../../cli/client/api.ts'
+import { callAgent, RESPONSE_TIMEOUT_MS } from '../../../../cli/client/api.ts'
 import { CommandFailure } from '../../../../cli/failure.ts'
 import type { ClusterResponse } from '../../../../client/change-schemas.ts'
 import type { ChangeBody } from '../../../../client/request-schemas.ts'
+import { DROP_WAIT_MS } from '../../../../client/keyspace-drop.ts'
 
 /** The changes that a restore makes to the ring. */
-export type RestoreChange = Extract<ChangeBody, { kind: 'create' | 'alter' | 'configure' }>
+export type RestoreChange = Extract<ChangeBody, { kind: 'create' | 'configure' }>
 
 interface RestorePlan {
   readonly changes: readonly RestoreChange[]
@@ -99,13 +100,23 @@ async function checkQuorums(url: string, keyspaces: readonly string[]): Promise<
 }
 
 async function checkChange(url: string, change: RestoreChange): Promise<void> {
-  const preview = await callAgent(url, 'POST /v1/changes', { body: { ...change, dry: true } })
+  const preview = await callAgent(
+    url,
+    'POST /v1/changes',
+    { body: { ...change, dry: true } },
+    { timeoutMs: RESPONSE_TIMEOUT_MS + DROP_WAIT_MS },
+  )
   if (!('verdict' in preview) || (preview.verdict !== 'refused' && preview.verdict !== 'waits'))
     return
   const reason = toSentence(escapeText(preview.why))
   if (preview.verdict === 'waits')
     throw refuse(msg`${reason} Run ${command('doctor')}.`, 'change.refused')
   if (change.kind === 'configure') throw refuse(msg`${reason}`, 'change.refused')
+  if (preview.code === 'keyspace.drop-unreached')
+    throw refuse(
+      msg`${reason} Bring them back or, if no agent runs there, add --accept-data-loss.`,
+      preview.code,
+    )
   // The snapshot's replication may not suit this cluster, for example if it names a missing
   // datacenter.
   const create = command('keyspace create', change.keyspace, '--replication', 'DC=N')
