@@ -244,6 +244,25 @@ const preview = v.looseObject({
   steps,
   warnings,
   plan: described(v.nullable(plan), 'What the change would do.'),
+  digest: described(
+    v.optional(v.string()),
+    'The digest of the ring record that the preview saw, for `ifRecord`.',
+  ),
+  deletes: described(
+    v.optional(
+      v.looseObject({
+        bytes: described(
+          v.nullable(count),
+          'The sum over all replicas. Null if no node reports it.',
+        ),
+        partial: described(
+          v.optional(v.literal(true)),
+          'Set if `bytes` leaves out a node that does not report the keyspace.',
+        ),
+      }),
+    ),
+    'For a drop: the size of the keyspace on disk.',
+  ),
 })
 
 /** A node as an external data plane needs to know it in order to stream from it. */

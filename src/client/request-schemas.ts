@@ -19,6 +19,10 @@ const ifNeeded = described(
   v.optional(v.boolean()),
   'Also succeed if this is already done or in progress.',
 )
+const ifRecord = described(
+  v.optional(v.string()),
+  'The `digest` of a preview. If the ring has changed since, the request gets 409 `change.outdated`.',
+)
 const acceptDataLoss = described(flag, 'Proceed even if rows may be lost.')
 const node = described(v.string(), "A node's name, host ID or address.")
 
@@ -67,6 +71,7 @@ const change = v.variant('kind', [
     ),
     force: described(flag, 'Proceed even if fewer nodes or racks than replicas remain.'),
     ifNeeded,
+    ifRecord,
     dry,
   }),
   v.strictObject({
@@ -74,6 +79,7 @@ const change = v.variant('kind', [
     nodes: described(v.pipe(v.array(v.string()), v.minLength(1)), 'The nodes to remove.'),
     acceptDataLoss,
     ifNeeded,
+    ifRecord,
     dry,
   }),
   v.strictObject({
@@ -82,6 +88,7 @@ const change = v.variant('kind', [
     by: described(v.string(), 'The node that takes its place.'),
     acceptDataLoss,
     ifNeeded,
+    ifRecord,
     dry,
   }),
   v.strictObject({
@@ -91,11 +98,13 @@ const change = v.variant('kind', [
       "The highest acceptable ratio of a node's ownership to its fair share.",
     ),
     ifNeeded,
+    ifRecord,
     dry,
   }),
   v.strictObject({
     kind: described(v.literal('cancel'), 'Withdraws a request, or rolls a movement back.'),
     id: described(v.string(), 'The ID of the request or movement.'),
+    ifRecord,
     dry,
   }),
   v.strictObject({
@@ -110,6 +119,7 @@ const change = v.variant('kind', [
       'Proceed even if the drop of a former keyspace with this name has missed a quorum of the replicas of a range.',
     ),
     ifNeeded,
+    ifRecord,
     dry,
   }),
   v.strictObject({
@@ -117,6 +127,7 @@ const change = v.variant('kind', [
     keyspace: keyspaceName,
     replication: replicationFactors,
     ifNeeded,
+    ifRecord,
     dry,
   }),
   v.strictObject({
@@ -124,6 +135,7 @@ const change = v.variant('kind', [
     keyspace: keyspaceName,
     acceptDataLoss: described(flag, 'Proceed even if a quorum of the replicas of a range is down.'),
     ifNeeded,
+    ifRecord,
     dry,
   }),
   v.strictObject({
@@ -137,6 +149,7 @@ const change = v.variant('kind', [
       v.transform(String),
     ),
     ifNeeded,
+    ifRecord,
     dry,
   }),
   v.strictObject({
@@ -146,6 +159,7 @@ const change = v.variant('kind', [
       'The new level. The default is the highest that the receiving agent supports.',
     ),
     ifNeeded,
+    ifRecord,
     dry,
   }),
   v.strictObject({
@@ -156,6 +170,7 @@ const change = v.variant('kind', [
       "The node's share of the data, relative to a node with the default number of tokens.",
     ),
     ifNeeded,
+    ifRecord,
     dry,
   }),
 ])

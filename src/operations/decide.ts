@@ -29,6 +29,7 @@ export function decide(request: OperatorRequest, state: ClusterState): Decision 
   const refusal = refuseOnApplicationHost(state, 'ring changes')
   if (refusal !== undefined) return refusal
   const decision = decideOnMember(request, state)
+  if (decision.kind === 'previewed') return { ...decision, digest: state.current?.digest }
   return isRefusal(decision) ? addHint(decision, request, state) : decision
 }
 

@@ -7,12 +7,13 @@ import type { DatacenterRefusalCode } from '../cluster/changes/recovery/datacent
 import type { GossipCommand } from '../gossip/command.ts'
 import type { RingCommand } from '../cluster/ring-command.ts'
 import type { ChangeForecast } from './forecast/change-forecast.ts'
+import type { KeyspaceSize } from '../reports/stored-sizes.ts'
 
 export type Decision = OperatorRefusal | Unchanged | Previewed | Allowed
 
 export type RefusalCode =
   | DatacenterRefusalCode
-  | `change.${'cancelled' | 'malformed' | 'refused'}`
+  | `change.${'cancelled' | 'malformed' | 'outdated' | 'refused'}`
   | 'datacenter.unconfirmed'
   | `keyspace.${'drop-unreached' | 'late' | 'replicas-down'}`
   | `node.${'ambiguous' | 'unknown'}`
@@ -42,6 +43,10 @@ export interface Previewed extends Partial<Pick<ChangeForecast, 'advisedSteps' |
   readonly verdict: 'done' | 'waits' | 'void' | 'refused'
   readonly why: string
   readonly reason?: { readonly code: string } | undefined
+  /** The digest of the record that the preview saw. */
+  readonly digest?: string | undefined
+  /** What a drop deletes. */
+  readonly deletes?: KeyspaceSize
   readonly plan?: ReturnType<typeof createChangePreview> | undefined
 }
 

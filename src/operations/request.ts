@@ -17,6 +17,8 @@ export interface ChangeFlags {
   /** Also succeed if the change is done or in progress. */
   readonly ifNeeded?: boolean | undefined
   readonly acceptDataLoss?: boolean | undefined
+  /** The digest of the record that must still be current. */
+  readonly ifRecord?: string | undefined
 }
 
 /** A change of the ring that identifies nodes by name, host ID or address. */

@@ -8,6 +8,7 @@ import { toRingChange } from './change-input.ts'
 import {
   isRefusal,
   refuse,
+  UNCONFIRMED_RECORD,
   type Decision,
   type OperatorRefusal,
   type Previewed,
@@ -23,6 +24,8 @@ import { refuseUnsafeUpgrade } from './guards/upgrade-guard.ts'
 import type { NamedChange, RequestOf, ChangeFlags, StateInRing } from './request.ts'
 import { resolveRingMembers } from './resolve-node.ts'
 import { refuseReusedName } from './guards/name-reuse.ts'
+import { findKeyspace } from '../cluster/keyspace.ts'
+import { listNodeSizes, sumKeyspaceSizes } from '../reports/stored-sizes.ts'
 
 type Guard = (
   change: RingChange,
@@ -42,6 +45,21 @@ const GUARDS: readonly Guard[] = [
 ]
 
 export function decideNamedChange(request: NamedChange, state: StateInRing): Decision {
+  const { digest, record } = state.current
+  if (request.ifRecord === undefined) return resolveAndDecide(request, state)
+  if (request.ifRecord !== digest)
+    return refuse(
+      'change.outdated',
+      'The ring has changed since the preview',
+      'Preview the change again.',
+    )
+  const decision = resolveAndDecide(request, state)
+  // This agent may be behind. A change that has to wait needs no quorum yet, and so asks none.
+  const starts = decision.kind === 'allowed' && decision.preview?.kind === 'done'
+  return starts && record.epoch !== state.confirmedEpoch ? UNCONFIRMED_RECORD : decision
+}
+
+function resolveAndDecide(request: NamedChange, state: StateInRing): Decision {
   if (request.kind === 'leave' && request.nodes !== undefined)
     return decideDecommissions(request, request.nodes, state)
   const change = toRingChange(request, state)
@@ -58,7 +76,13 @@ export function decideRingChange(
     if (refusal !== undefined) return refusal
   }
   const forecast = forecastChange([change], state, options.dry === true)
-  if (options.dry === true) return previewCancellation(change, state) ?? toPreview(forecast, state)
+  if (options.dry === true)
+    return (
+      previewCancellation(change, state) ?? {
+        ...toPreview(forecast, state),
+        ...measureDrop(change, state),
+      }
+    )
   const { preview, advisedSteps } = forecast
   if (preview.kind === 'cycle' || (preview.kind === 'refused' && change.kind === 'leave'))
     return refuse('change.refused', preview.why, ...advisedSteps)
@@ -113,6 +137,14 @@ function previewCancellation(
     verdict: 'done',
     why: `the ${what} would be cancelled before it starts`,
   }
+}
+
+function measureDrop(
+  change: RingChange,
+  { view, current: { record } }: StateInRing,
+): Pick<Previewed, 'deletes'> {
+  if (change.kind !== 'drop' || !findKeyspace(record, change.name)) return {}
+  return { deletes: sumKeyspaceSizes(listNodeSizes(view.members, record))(change.name) }
 }
 
 function toPreview(

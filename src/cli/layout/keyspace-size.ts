@@ -10,3 +10,11 @@ export function formatKeyspaceSize({
   if (typeof bytes !== 'number') return undefined
   return `${partial ? 'at least ' : ''}${formatBytes(bytes)}`
 }
+
+/** Describes what the preview of a drop would delete. */
+export function describeDeletion(size: Parameters<typeof formatKeyspaceSize>[0]): string {
+  const formatted = formatKeyspaceSize(size)
+  return formatted === undefined
+    ? 'No node reports the size of the rows that this deletes.'
+    : `This deletes ${formatted}, summed over all replicas.`
+}

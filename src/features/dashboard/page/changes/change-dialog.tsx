@@ -2,9 +2,10 @@
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import * as v from 'valibot'
 import type { PreviewResponse } from '../../../../client/change-schemas.ts'
+import { ClientError } from '../../../../client/client-error.ts'
 import { CLUSTER_ID_HEADER, HOST_ID_HEADER } from '../../../../client/identity-headers.ts'
 import { DROP_WAIT_MS } from '../../../../client/keyspace-drop.ts'
-import { getResponseSchema } from '../../../../client/route-types.ts'
+import { getResponseSchema, type HttpRequestSpec } from '../../../../client/route-types.ts'
 import {
   isErrorResponse,
   formatRequestError,
@@ -13,7 +14,7 @@ import {
 } from '../live/api.ts'
 import { CopyableCommand, AgentMessage } from '../message.tsx'
 import type { ChangeDraft, DraftInput } from './draft.ts'
-import { Preview, summarizeOutcome } from './preview.tsx'
+import { Preview } from './preview.tsx'
 
 export interface ChangeTarget {
   readonly hostId: string
@@ -67,30 +68,33 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
       updateStage({ kind: 'rejected', message: problem })
       return
     }
-    const post = (isDry: boolean) =>
+    const post = (spec: HttpRequestSpec) =>
       request({
-        ...build(isDry),
+        ...spec,
         headers: buildIdentityHeaders(draft, target),
         timeoutMs: RESPONSE_TIMEOUT_MS + DROP_WAIT_MS,
       })
     let mayBeApplied = false
+    /** Resolves to false if the agent finds the preview on the screen outdated. */
+    const submit = async (): Promise<boolean> => {
+      mayBeApplied = true
+      try {
+        await post(build(false, stage.kind === 'previewed' ? stage.preview.digest : undefined))
+        return true
+      } catch (error) {
+        if (!(error instanceof ClientError) || error.code !== 'change.outdated') throw error
+        mayBeApplied = false
+        return false
+      }
+    }
     if (!dry) setSent(true)
     try {
-      // The preview on the screen may be old, so it is repeated just before the change.
-      const preview = draft.hasPreview
-        ? v.parse(getResponseSchema('POST /v1/changes'), await post(true))
-        : undefined
-      const isAsShown =
-        preview === undefined ||
-        (stage.kind === 'previewed' &&
-          summarizeOutcome(preview) === summarizeOutcome(stage.preview))
-      if (preview !== undefined && (dry || !isAsShown))
-        updateStage({ kind: 'previewed', preview, hasChanged: !dry })
-      else {
-        mayBeApplied = true
-        await post(false)
+      if (!dry && (await submit())) {
         updateStage({ kind: 'submitted' })
         onSubmitted()
+      } else {
+        const preview = v.parse(getResponseSchema('POST /v1/changes'), await post(build(true)))
+        updateStage({ kind: 'previewed', preview, hasChanged: !dry })
       }
     } catch (error) {
       const isUnknown = mayBeApplied && !isErrorResponse(error)

@@ -56,8 +56,9 @@ export interface DraftRequest {
   /**
    * Builds the HTTP request.
    * @param dry whether to request only a preview
+   * @param ifRecord the digest from the preview that the user has seen
    */
-  readonly build: (dry: boolean) => HttpRequestSpec
+  readonly build: (dry: boolean, ifRecord?: string) => HttpRequestSpec
   /** The equivalent command line. */
   readonly command: string
   /** A validation error, if the input is invalid. */
@@ -65,9 +66,10 @@ export interface DraftRequest {
 }
 
 function createRingRequest(body: ChangeBody, command: string): DraftRequest {
-  const dryBody = { ...body, dry: true }
-  const build = (dry: boolean): HttpRequestSpec =>
-    buildHttpRequest('POST /v1/changes', { body: dry ? dryBody : body })
+  const build: DraftRequest['build'] = (dry, ifRecord) =>
+    buildHttpRequest('POST /v1/changes', {
+      body: { ...body, ...(dry && { dry }), ...(ifRecord !== undefined && { ifRecord }) },
+    })
   return { build, command }
 }
 

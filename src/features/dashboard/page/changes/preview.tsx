@@ -2,6 +2,7 @@
  * The preview of a change: whether it would be accepted, what the nodes would own, and how much
  * data would be streamed between them.
  */
+import { describeDeletion } from '../../../../cli/layout/keyspace-size.ts'
 import { formatNameList } from '../../../../cli/layout/names.ts'
 import { listOwnershipChanges } from '../../../../cli/layout/ownership.ts'
 import {
@@ -21,7 +22,7 @@ const MAX_FLOWS_SHOWN = 10
 const MAX_NODES_SHOWN = 10
 
 export function Preview({
-  preview: { verdict, why, next, steps, plan, warnings },
+  preview: { verdict, why, next, steps, plan, warnings, deletes },
 }: {
   readonly preview: PreviewResponse
 }) {
@@ -41,6 +42,7 @@ export function Preview({
         }
         <AgentMessage text={`${why}. ${next ?? ''}`} advice={{ steps }} />
       </p>
+      {deletes !== undefined && <p>{describeDeletion(deletes)}</p>}
       {formatWarnings(warnings).map((line) => (
         <p key={line} class="critical">
           {line}
@@ -111,16 +113,4 @@ function OwnershipChanges({ plan }: { readonly plan: NonNullable<PreviewResponse
       <p class="soft">{notes.join(' ')}</p>
     </>
   )
-}
-
-/**
- * What an operator agrees to. It omits the epoch, the sizes and the senders, which change all the
- * time in a busy cluster.
- */
-export function summarizeOutcome({ verdict, warnings = [], plan }: PreviewResponse): string {
-  const shares = plan?.nodes.map(({ name, ownership }) => `${name} ${formatShare(ownership.after)}`)
-  const { streams, comparisons } = summarizeStreams(plan?.copies ?? [])
-  const transfers = streams.map(({ keyspace, to, share }) => [keyspace, to, formatShare(share)])
-  const codes = warnings.map(({ code }) => code)
-  return JSON.stringify([verdict, codes, shares?.sort(), transfers, comparisons])
 }
