@@ -26,7 +26,7 @@ const SEQUENCES: Record<string, readonly (() => Promise<void>)[]> = {
 
 createNetwork(3)
 await cluster.start(listAgents(1))
-await cluster.run('a1', 'keyspace create shop --replication dc1=3 --wait')
+await cluster.run('a1', 'keyspace create shop --replication dc1=3,dc2=0 --wait')
 acknowledged.push(...(await importRows('a1', 'LOCAL_QUORUM', 2000, 1000)))
 for (const procedure of assertDefined(SEQUENCES[sequence], `the sequence ${sequence}`))
   await runUnderLoad(procedure)
@@ -95,7 +95,7 @@ async function retireDatacenter(): Promise<void> {
   cutLink(2)
   await writeDuring('b1', 'LOCAL_QUORUM', () => sleep(10_000))
   restoreLink(2)
-  await runFromManual('keyspace alter shop --replication dc1=3 --wait')
+  await runFromManual('keyspace alter shop --replication dc1=3,dc2=0 --wait')
   await decommission(SECOND_DATACENTER)
 }
 

@@ -71,16 +71,21 @@ export function toRingChange(
   }
 }
 
+/** Returns a change as it is submitted: without the factors of 0, which only the guards need. */
+export function normalizeChange(change: RingChange, record: RingRecord): RingChange {
+  if (change.kind !== 'create' && change.kind !== 'alter') return change
+  return { ...change, replication: normalizeReplication(record, change.name, change.replication) }
+}
+
 function toKeyspaceChange(
   kind: 'create' | 'alter',
   name: string,
   options: Readonly<Record<string, unknown>>,
-  record: RingRecord,
 ): RingChange | OperatorRefusal {
   const isSimple = Object.hasOwn(options, 'replication_factor')
   const parsed = parseReplication(isSimple ? 'SimpleStrategy' : 'NetworkTopologyStrategy', options)
   if (parsed.kind === 'replication' && !hasTransient(parsed.replication))
-    return { kind, name, replication: normalizeReplication(record, name, parsed.replication) }
+    return { kind, name, replication: parsed.replication }
   const problem =
     parsed.kind === 'replication'
       ? 'Transient replication (such as 3/1) is not supported'

@@ -10,7 +10,7 @@ import type { HostId } from '../gossip/identity.ts'
 import { findMatchingNodes } from '../gossip/member-status.ts'
 import { findPresentOrDeparted } from '../reports/departed-nodes.ts'
 import { getDepartureState, type DepartureState } from '../reports/departure-state.ts'
-import { toRingChange } from './change-input.ts'
+import { normalizeChange, toRingChange } from './change-input.ts'
 import { listKnownNodes, resolveRingMember, selectOnlyMatch } from './resolve-node.ts'
 import { isRefusal, refuse, type OperatorRefusal } from './decision.ts'
 import type { NamedChange, StateInRing } from './request.ts'
@@ -42,7 +42,11 @@ export function assessNeed(
 function assessChange(request: RepeatableChange, state: StateInRing): Repetition | OperatorRefusal {
   const change = toRingChange(request, state)
   if (isRefusal(change)) return change
-  return findRepetition(change, state.current, state.ring.pendingRequests)
+  return findRepetition(
+    normalizeChange(change, state.current.record),
+    state.current,
+    state.ring.pendingRequests,
+  )
 }
 
 /** Judges each node by itself, because some may have left while others have not begun to. */

@@ -15,7 +15,7 @@ export type RefusalCode =
   | DatacenterRefusalCode
   | `change.${'cancelled' | 'malformed' | 'outdated' | 'refused'}`
   | 'datacenter.unconfirmed'
-  | `keyspace.${'drop-unreached' | 'late' | 'replicas-down'}`
+  | `keyspace.${'datacenter-omitted' | 'drop-unreached' | 'late' | 'replicas-down'}`
   | `node.${'ambiguous' | 'unknown'}`
   | `ring.${'none' | 'stale'}`
   | 'seed.silent'

@@ -4,7 +4,7 @@ import { formatChangeLabel, type RingChange } from '../cluster/change-request.ts
 import { createChangePreview } from '../cluster/changes/preview/dry-run.ts'
 import { getMemberLoads } from '../cluster/changes/wire/load-metadata.ts'
 import { listDownMembers } from '../reports/cluster-description.ts'
-import { toRingChange } from './change-input.ts'
+import { normalizeChange, toRingChange } from './change-input.ts'
 import {
   isRefusal,
   refuse,
@@ -26,6 +26,7 @@ import { resolveRingMembers } from './resolve-node.ts'
 import { refuseReusedName } from './guards/name-reuse.ts'
 import { findKeyspace } from '../cluster/keyspace.ts'
 import { listNodeSizes, sumKeyspaceSizes } from '../reports/stored-sizes.ts'
+import { refuseOmittedDatacenter } from './guards/alter-guard.ts'
 
 type Guard = (
   change: RingChange,
@@ -41,6 +42,7 @@ const GUARDS: readonly Guard[] = [
   refuseWhileDropping,
   refuseReusedName,
   refuseUnsafeDrop,
+  refuseOmittedDatacenter,
   refuseUnsafeUpgrade,
 ]
 
@@ -67,14 +69,15 @@ function resolveAndDecide(request: NamedChange, state: StateInRing): Decision {
 }
 
 export function decideRingChange(
-  change: RingChange,
+  requested: RingChange,
   options: ChangeFlags,
   state: StateInRing,
 ): Decision {
   for (const guard of GUARDS) {
-    const refusal = guard(change, state, options)
+    const refusal = guard(requested, state, options)
     if (refusal !== undefined) return refusal
   }
+  const change = normalizeChange(requested, state.current.record)
   const forecast = forecastChange([change], state, options.dry === true)
   if (options.dry === true)
     return (

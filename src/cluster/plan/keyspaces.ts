@@ -12,6 +12,7 @@ import { sortUnique } from '../../base/sort-unique.ts'
 import { startMove, findGroupsWithoutQuorum, getMoveValues } from './stages.ts'
 import { findBalanceKeyspace, getRingChanges, getTokenRing } from './layout.ts'
 import { createMove } from './membership.ts'
+import { listUnmentionedDatacenters, withZeroFactors } from './omitted-datacenters.ts'
 import { withBalanceKeyspace } from './setting-changes.ts'
 import {
   createCommandStep,
@@ -37,13 +38,19 @@ export function planCreateKeyspace(
   if (existing !== undefined) {
     const same = describeReplication(existing.replication) === describeReplication(replication)
     if (same) return noEffect({ code: 'keyspace.exists', keyspace: name })
+    const unmentioned = listUnmentionedDatacenters(record, existing.replication, replication)
     return rejectWithReason(
       {
         code: 'keyspace.conflict',
         keyspace: name,
         replication: describeReplication(existing.replication),
       },
-      keyspaceCommand('to change its replication', 'alter', name, replication),
+      keyspaceCommand(
+        'to change its replication',
+        'alter',
+        name,
+        withZeroFactors(replication, unmentioned),
+      ),
       'Or choose another name',
     )
   }

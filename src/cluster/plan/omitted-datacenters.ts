@@ -1,4 +1,5 @@
-/** How keyspaces stop naming the datacenters that are removed from the ring. */
+/** How keyspaces stop naming the datacenters that are removed from the ring, or that an alter leaves out. */
+import { sortUnique } from '../../base/sort-unique.ts'
 import { listReplicationFactors, type Replication } from '../../ring/replication.ts'
 import {
   isTieBreaker,
@@ -51,4 +52,25 @@ export function omitDatacenters(
   const kept = all.filter(([dc]) => !datacenters.includes(dc) && withOwners.has(dc))
   const hasReplicas = kept.some(([, factor]) => factor.all > 0)
   return hasReplicas ? { kind: 'network', factors: new Map(kept) } : undefined
+}
+
+/** Returns the datacenters that have replicas under `current`, and that `wanted` does not mention. */
+export function listUnmentionedDatacenters(
+  { members }: RingRecord,
+  current: Replication,
+  wanted: Replication,
+): string[] {
+  if (wanted.kind === 'simple') return []
+  const owners = members.filter((member) => !isTieBreaker(member))
+  return sortUnique(owners.map(({ dc }) => dc)).filter((dc) => {
+    const factor = current.kind === 'simple' ? current.factor : current.factors.get(dc)
+    return (factor?.all ?? 0) > 0 && !wanted.factors.has(dc)
+  })
+}
+
+/** Adds a factor of 0 for each of these datacenters, which states that it is to have no replicas. */
+export function withZeroFactors(wanted: Replication, datacenters: readonly string[]): Replication {
+  if (wanted.kind === 'simple') return wanted
+  const zeros = datacenters.map((dc) => [dc, { all: 0, transient: 0 }] as const)
+  return { kind: 'network', factors: new Map([...wanted.factors, ...zeros]) }
 }
