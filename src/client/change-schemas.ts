@@ -607,7 +607,10 @@ const cluster = v.looseObject({
   digest: v.optional(ringDigest),
   why: recordChanges,
   reasons: recordReasons,
-  agreed: described(v.boolean(), 'Whether all reachable members have the same record.'),
+  agreed: described(
+    v.boolean(),
+    'Whether all reachable agents have the same record, except those outside the ring that do not support its feature level.',
+  ),
   unreachable: described(v.array(v.string()), 'The members that cannot be reached.'),
   versions: described(
     v.array(

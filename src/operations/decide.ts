@@ -104,6 +104,8 @@ function decideForget(reference: string, state: ClusterState): Decision {
     const steps = recovery.length === 0 ? [adviseDecommission(argument)] : recovery
     return refuse('change.refused', `Cannot forget ${name}: it is a member of the ring`, ...steps)
   }
+  if (node.gone !== null)
+    return { kind: 'unchanged', why: [`${name} is already forgotten`], ids: [] }
   if (liveness === 'down')
     return { kind: 'allowed', commands: [{ kind: 'ban', hostId, as: 'left' }] }
   const step = createCommandStep('to make it leave the cluster', 'leave', argument)

@@ -1,11 +1,18 @@
 /** Reads and groups the builds that the members gossip. */
 import { BUILD_METADATA_KEY, findMetadataValue } from '../base/metadata-keys.ts'
 import { decodeBuild, type BuildInfo } from '../cluster/changes/wire/build-metadata.ts'
+import { findRingMember, type RingRecord } from '../cluster/record/record.ts'
 import type { MemberView } from '../gossip/view.ts'
 
 /** Returns null if the member has not gossiped its build. */
 export function findBuild({ facts }: Pick<MemberView, 'facts'>): BuildInfo | null {
   return decodeBuild(findMetadataValue(facts, BUILD_METADATA_KEY))
+}
+
+/** Whether an agent outside the ring is known not to support its feature level, and so stays at an old record. */
+export function isLeftBehind(agent: MemberView | undefined, record: RingRecord): boolean {
+  if (agent === undefined || findRingMember(record, agent.hostId)) return false
+  return (findBuild(agent)?.featureLevel ?? Infinity) < record.features
 }
 
 /** For example `0.12.0 (commit 1a2b3c4d, feature level 14)`. */

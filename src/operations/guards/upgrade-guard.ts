@@ -1,14 +1,14 @@
 /**
- * Decides whether the feature level may rise beside the application hosts. The planner knows only the
- * members, but an older host could no longer follow the ring, and a level never falls.
+ * Decides whether the feature level may rise beside the standby agents and application hosts. The planner
+ * knows only the members, but an older agent could no longer follow the ring, and a level never falls.
  */
 import { formatList } from '../../base/format-list.ts'
 import { describeReason } from '../../cluster/record/reason-text.ts'
 import { findBuild } from '../../reports/build-info.ts'
-import { listApplicationHosts } from '../../reports/cluster-description.ts'
 import type { RingChange } from '../../cluster/change-request.ts'
 import { refuse, type OperatorRefusal } from '../decision.ts'
 import type { StateInRing } from '../request.ts'
+import { isStandby } from '../../cluster/changes/wire/standby-metadata.ts'
 
 export function refuseUnsafeUpgrade(
   change: RingChange,
@@ -16,7 +16,10 @@ export function refuseUnsafeUpgrade(
 ): OperatorRefusal | undefined {
   if (change.kind !== 'upgrade') return undefined
   const requested = change.features
-  const older = listApplicationHosts(view).flatMap((host) => {
+  const outsiders = view.members.filter(
+    (each) => each.liveness !== 'down' && isStandby(each, record),
+  )
+  const older = outsiders.flatMap((host) => {
     const supported = findBuild(host)?.featureLevel ?? requested
     return supported < requested ? { node: host.name, supported } : []
   })

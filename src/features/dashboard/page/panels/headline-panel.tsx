@@ -207,7 +207,7 @@ function describeAgreement({ cluster, status }: DashboardView): string {
   const waits = formatWaitReasons(status.waitingFor)
   const waiting = waits.length === 0 ? '' : ` Waiting for ${waits.slice(0, 4).join(', and for ')}.`
   if (epoch === null) return `No ring yet.${waiting}`
-  if (agreed) return `All live nodes are at ring epoch ${epoch}.${waiting}`
+  if (agreed && versions.length === 1) return `All live nodes are at ring epoch ${epoch}.${waiting}`
   const epochCounts = versions
     .map((each) => `${each.nodes.length} at epoch ${each.epoch}`)
     .join(', ')
