@@ -52,12 +52,7 @@ export function toRingChange(
       return { kind: 'cancel', move: change.id }
     case 'create':
     case 'alter':
-      return toKeyspaceChange(
-        change.kind,
-        change.keyspace,
-        change.replication,
-        state.current.record,
-      )
+      return toKeyspaceChange(change.kind, change.keyspace, change.replication)
     case 'drop':
       return { kind: 'drop', name: change.keyspace }
     case 'configure':

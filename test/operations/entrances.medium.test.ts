@@ -9,6 +9,7 @@ import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../src/cluster/record/
 import type { OperatorRequest } from '../../src/operations/request.ts'
 import { networkTopologyStrategy } from '../../src/ring/replication.ts'
 import { AssembledCluster } from '../agent/assembled-cluster.ts'
+import { createClusterReport } from '../../src/agent/api/ring-reports.ts'
 
 type Agent = ReturnType<AssembledCluster['agent']>
 
@@ -75,6 +76,31 @@ const CASES: readonly Case[] = [
     change: () => ({ kind: 'drop', name: 'shop' }),
   },
   {
+    title: 'a create whose name a member that is down still serves',
+    code: 'keyspace.drop-unreached',
+    request: { kind: 'create', keyspace: 'logs', replication: { dc1: 1 } },
+    change: () => ({
+      kind: 'create',
+      name: 'logs',
+      replication: networkTopologyStrategy({ dc1: 1 }),
+    }),
+  },
+  {
+    title: 'an alter that omits a datacenter',
+    code: 'keyspace.datacenter-omitted',
+    request: { kind: 'alter', keyspace: 'shop', replication: { dc1: 1 } },
+    change: () => ({
+      kind: 'alter',
+      name: 'shop',
+      replication: networkTopologyStrategy({ dc1: 1 }),
+    }),
+  },
+  {
+    title: 'a change whose preview is outdated',
+    code: 'change.outdated',
+    request: { kind: 'configure', name: 'app.color', value: 'blue', ifRecord: 'another' },
+  },
+  {
     title: 'an upgrade beside an older agent',
     request: { kind: 'upgrade' },
     change: () => ({ kind: 'upgrade', features: MAX_FEATURE_LEVEL }),
@@ -83,7 +109,9 @@ const CASES: readonly Case[] = [
 ]
 
 /** n1 and n2 are in dc1. n3 is in dc2, and down. The ring can be upgraded, but `web` is too old. */
-async function createCluster(): Promise<AssembledCluster> {
+async function createCluster(
+  outsider = { standby: true, ephemeral: true },
+): Promise<AssembledCluster> {
   const cluster = new AssembledCluster(3)
   const { world } = cluster
   const startMembers = async (featureLevel: number): Promise<void> => {
@@ -101,14 +129,16 @@ async function createCluster(): Promise<AssembledCluster> {
   }
   await startMembers(BASE_FEATURE_LEVEL)
   await startMembers(MAX_FEATURE_LEVEL)
-  cluster.start('web', { standby: true, ephemeral: true, featureLevel: BASE_FEATURE_LEVEL })
+  cluster.start('web', { ...outsider, featureLevel: BASE_FEATURE_LEVEL })
   await submit({
     kind: 'create',
     name: 'shop',
     replication: networkTopologyStrategy({ dc1: 2, dc2: 1 }),
   })
+  await submit({ kind: 'create', name: 'logs', replication: networkTopologyStrategy({ dc2: 1 }) })
   world.crash(world.host('n3'))
   await world.runAsync(20_000)
+  await submit({ kind: 'drop', name: 'logs' })
   return cluster
 }
 
@@ -165,4 +195,38 @@ test('a command takes the override of the API', async () => {
   const change = { kind: 'drop', name: 'shop' } as const
   expect(agent.command({ kind: 'intend', change, acceptDataLoss: true })).toBeUndefined()
   expect(agent.sources.ring().localRequests).toMatchObject([{ change }])
+})
+
+test('an older standby agent holds up an upgrade only while it runs, and can be forgotten twice', async () => {
+  const cluster = await createCluster({ standby: true, ephemeral: false })
+  const { sources } = cluster.agent('n1')
+  expect((await serveChange({ kind: 'upgrade' }, sources)).status).toBe(409)
+  cluster.world.crash(cluster.world.host('web'))
+  await cluster.waitFor(() => cluster.member('web').liveness === 'down')
+  expect((await serveChange({ kind: 'upgrade' }, sources)).status).toBe(202)
+  const forget = (node: string) => serveChange({ kind: 'forget', node }, sources)
+  expect(await forget('web')).toMatchObject({ status: 202, body: { nodes: [{ name: 'web' }] } })
+  expect(await forget('web')).toMatchObject({ status: 202, body: { changed: false } })
+  expect((await forget('wbe')).status).toBe(404)
+})
+
+test('agreement waits for a member that is behind, but not for an agent that is too old to follow', async () => {
+  const cluster = await createCluster()
+  const { world } = cluster
+  const report = () => createClusterReport(cluster.agent('n1').sources)
+  world.sendCommand(world.host('n1'), {
+    kind: 'intend',
+    change: { kind: 'upgrade', features: MAX_FEATURE_LEVEL },
+  })
+  await cluster.waitFor(() => report().features === MAX_FEATURE_LEVEL && report().agreed)
+  expect(report().versions[1]?.nodes).toEqual(['web'])
+
+  const { sources } = cluster.agent('n1')
+  const { hostId } = world.host('n2')
+  const peers = sources
+    .ring()
+    .peers.map((peer) => (peer.hostId === hostId ? { ...peer, digest: 'earlier' } : peer))
+  expect(
+    createClusterReport({ ...sources, ring: () => ({ ...sources.ring(), peers }) }).agreed,
+  ).toBe(false)
 })

@@ -404,7 +404,7 @@ describeWithBrowser(
       )
 
       /** Opens a tab, which records the changes that it submits instead of sending them. */
-      async function openGuardedPage(editPreview = (json: string) => json) {
+      async function openGuardedPage() {
         const tab = await openPage(cluster.url('n1'))
         const submitted: string[] = []
         await tab.route(/v1\/changes$/, async (route) => {
@@ -413,8 +413,7 @@ describeWithBrowser(
             submitted.push(body)
             return route.fulfill({ status: 202, json: {} })
           }
-          const response = await route.fetch()
-          return route.fulfill({ response, body: editPreview(await response.text()) })
+          return route.continue()
         })
         return { tab, submitted, dialog: tab.getByRole('dialog') }
       }
@@ -436,46 +435,31 @@ describeWithBrowser(
         expect(submitted).toEqual([])
       })
 
-      test('submits a change only if its outcome is still the one shown, at whatever epoch', async () => {
-        let epoch = 100
-        let joiner = 'n2'
-        const { tab, submitted, dialog } = await openGuardedPage((json) =>
-          json.replace(/"epoch": ?\d+/, `"epoch":${epoch++}`).replaceAll('"n2"', `"${joiner}"`),
-        )
-        await clickButton('n4', tab)
-        await clickButton('Decommission n4', tab)
-        await dialog.getByLabel('To confirm').fill('n4')
-        joiner = 'n9'
-        await dialog.getByRole('button', { name: 'Decommission n4' }).click()
-        await dialog.getByRole('cell', { name: 'n9', exact: true }).first().waitFor()
-        expect(submitted).toEqual([])
-        await dialog.getByRole('button', { name: 'Decommission n4' }).click()
-        await until(() => submitted.length === 1)
-        expect(await tab.evaluate("document.activeElement.closest('dialog') !== null")).toBe(true)
-        await tab.close()
-      })
-
-      test('does not submit a change whose transfers a change of a keyspace has altered', async () => {
+      test('previews a drop again if the keyspace was created anew, and only then submits it', async () => {
         const keyspace = async (...args: string[]) =>
           expect(
             (await cluster.runInProcess('keyspace', ...args, '--wait', '--api', 'n1')).code,
           ).toBe(0)
-        const { tab, submitted, dialog } = await openGuardedPage()
-        await clickButton('n4', tab)
-        await clickButton('Decommission n4', tab)
-        await dialog.getByLabel('To confirm').fill('n4')
-        // The same replication leaves the ownership as it was shown.
         await keyspace('create', 'stock', '--replication', 'dc1=3')
+        const tab = await openPage(cluster.url('n1'))
+        const dialog = tab.getByRole('dialog')
+        const submit = async (): Promise<unknown> => {
+          const response = tab.waitForResponse(/v1\/changes$/)
+          await dialog.getByRole('button', { name: 'Drop stock' }).click()
+          return (await response).json()
+        }
         try {
-          await dialog.getByRole('button', { name: 'Decommission n4' }).click()
-          const transfers = dialog.getByRole('cell', { name: 'stock' })
-          await until(async () => submitted.length + (await transfers.count()) > 0)
-          expect(submitted).toEqual([])
-          await dialog.getByRole('button', { name: 'Decommission n4' }).click()
-          await until(() => submitted.length === 1)
+          await clickButton('Drop stock', tab)
+          await dialog.getByLabel('To confirm').fill('stock')
+          await keyspace('drop', 'stock')
+          await keyspace('create', 'stock', '--replication', 'dc1=3')
+          expect(await submit()).toMatchObject({ error: { code: 'change.outdated' } })
+          await dialog.getByRole('status').locator('.critical').waitFor()
+          expect(await tab.evaluate("document.activeElement.closest('dialog') !== null")).toBe(true)
+          expect(await submit()).toMatchObject({ accepted: true, unreached: [] })
         } finally {
           await tab.close()
-          await keyspace('drop', 'stock')
+          await keyspace('drop', 'stock', '--if-needed')
         }
       })
 

@@ -1,0 +1,169 @@
+/** A keyspace change loses no rows or replicas that the operator has not given up. */
+import { expect, test } from '@jest/globals'
+import { serveChange } from '../../src/agent/api/changes.ts'
+import type { HttpResponse } from '../../src/agent/api/http-response.ts'
+import { configurationOf } from '../../src/agent/configuration/configuration.ts'
+import { readClusterState } from '../../src/agent/operator/operator-sources.ts'
+import { assertDefined } from '../../src/base/assert.ts'
+import { STORE_KIND_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { findKeyspace } from '../../src/cluster/keyspace.ts'
+import { decide } from '../../src/operations/decide.ts'
+import type { OperatorRequest } from '../../src/operations/request.ts'
+import { networkTopologyStrategy } from '../../src/ring/replication.ts'
+import { AssembledCluster } from '../agent/assembled-cluster.ts'
+
+const DROP = { kind: 'drop', keyspace: 'shop' } as const
+const UNREACHED = { status: 409, body: { error: { code: 'keyspace.drop-unreached' } } }
+const create = (dc1: number) =>
+  ({ kind: 'create', keyspace: 'shop', replication: { dc1 } }) as const
+
+/** Forms a ring of n1 to n3 that stores rows, and has the keyspace `shop`. */
+async function createRing(replication: Record<string, number>, settings = {}) {
+  const cluster = new AssembledCluster(3)
+  const { world } = cluster
+  for (const name of ['n1', 'n2', 'n3'])
+    world.add(name, { dc: name === 'n3' && 'dc2' in replication ? 'dc2' : 'dc1' })
+  const start = (name: string): void => {
+    const agent = cluster.start(name, settings)
+    agent.call(() => agent.publish(STORE_KIND_METADATA_KEY, Buffer.from('kv')))
+  }
+  const send = async (request: OperatorRequest, at = 'n1'): Promise<HttpResponse | undefined> => {
+    const agent = cluster.agent(at)
+    let response: HttpResponse | undefined
+    void agent.call(() => serveChange(request, agent.sources)).then((each) => (response = each))
+    await cluster.waitFor(() => response !== undefined)
+    return response
+  }
+  const getRecord = (at = 'n1') => assertDefined(cluster.agent(at).node.record, 'a record')
+  const findShop = (at = 'n1') => findKeyspace(getRecord(at).record, 'shop')
+  const isolate = (name: string): void => {
+    world.network.passes = (from, to) => (from.name === name) === (to.name === name)
+  }
+  const heal = (): void => {
+    world.network.passes = () => true
+  }
+  for (const { name } of world.hosts) start(name)
+  await cluster.waitForRing(3)
+  await send({ kind: 'create', keyspace: 'shop', replication })
+  await world.runAsync(10_000)
+  return { cluster, world, start, send, getRecord, findShop, isolate, heal }
+}
+
+test.each([0, 500, 2000, 20_000])(
+  'a name is not reused until a member that was cut off %i ms before the drop has applied it',
+  async (delay) => {
+    const { world, send, findShop, isolate, heal } = await createRing({ dc1: 1 })
+    isolate('n3')
+    await world.runAsync(delay)
+    await send({ ...DROP, acceptDataLoss: true })
+    expect([findShop(), findShop('n3')?.name]).toEqual([undefined, 'shop'])
+    expect(await send(create(3))).toMatchObject(UNREACHED)
+    expect(await send({ ...create(1), keyspace: 'other' })).toMatchObject({ status: 202 })
+    heal()
+    await world.runAsync(30_000)
+    expect(await send(create(1))).toMatchObject({ status: 202 })
+  },
+)
+
+test.each([
+  { replicas: 3, historyEpochs: 256, acceptDataLoss: false, status: 202 },
+  { replicas: 3, historyEpochs: 1, acceptDataLoss: false, status: 409 },
+  { replicas: 1, historyEpochs: 256, acceptDataLoss: true, status: 202 },
+])(
+  'the reuse of a name beside one member that is down: %j',
+  async ({ replicas, historyEpochs, acceptDataLoss, status }) => {
+    const { world, send } = await createRing(
+      { dc1: replicas },
+      { ring: configurationOf({ historyEpochs }).ring },
+    )
+    world.crash(world.host('n3'))
+    await send(DROP)
+    expect(await send({ ...create(1), acceptDataLoss })).toMatchObject({ status })
+  },
+)
+
+test('a member that had applied the drop holds up no create, even after a restart of all others', async () => {
+  const { world, start, send } = await createRing({ dc1: 1 })
+  await send(DROP)
+  await world.runAsync(5000)
+  for (const host of world.hosts) world.crash(host)
+  for (const name of ['n1', 'n2']) start(name)
+  await world.runAsync(30_000)
+  expect(await send(create(1))).toMatchObject({ status: 202 })
+})
+
+test.each(['the API', 'a command'])(
+  'on a healthy ring, %s creates a keyspace right after its drop',
+  async (entrance) => {
+    const { cluster, world, send, findShop } = await createRing({ dc1: 1 })
+    const agent = cluster.agent('n1')
+    agent.call(() => agent.command({ kind: 'intend', change: { kind: 'drop', name: 'shop' } }))
+    await world.runAsyncUntil(() => findShop() === undefined, 10_000, 1)
+    expect(decide(create(1), readClusterState(agent.sources))).toMatchObject({ isTransient: true })
+    const change = {
+      kind: 'create',
+      name: 'shop',
+      replication: networkTopologyStrategy({ dc1: 1 }),
+    } as const
+    if (entrance === 'the API') await send(create(1))
+    else agent.call(() => agent.command({ kind: 'intend', change }))
+    await cluster.waitFor(() => findShop() !== undefined)
+  },
+)
+
+test('a change is submitted only at the record of its preview, which a repeat need not name anew', async () => {
+  const { world, send, getRecord, findShop } = await createRing({ dc1: 3 })
+  const ifRecord = getRecord().digest
+  expect(await send({ ...DROP, dry: true })).toMatchObject({
+    body: { digest: ifRecord, deletes: { bytes: null } },
+  })
+  expect(await send({ ...DROP, ifRecord })).toMatchObject({ status: 202 })
+  expect(await send({ ...DROP, ifRecord, ifNeeded: true })).toMatchObject({
+    body: { changed: false },
+  })
+  await send(create(3))
+  await world.runAsync(5000)
+  expect(await send({ ...DROP, ifRecord })).toMatchObject({
+    body: { error: { code: 'change.outdated' } },
+  })
+  expect(findShop()).toBeDefined()
+})
+
+test('an agent that is behind does not take its own record for the current one', async () => {
+  const { cluster, send, getRecord, isolate, heal } = await createRing({ dc1: 3 })
+  const ifRecord = getRecord().digest
+  const change = { kind: 'configure', name: 'app.color' } as const
+  isolate('n3')
+  await send({ ...change, value: 'red' })
+  await cluster.waitFor(() => getRecord().digest !== ifRecord)
+  heal()
+  expect(getRecord('n3').digest).toBe(ifRecord)
+  expect(await send({ ...change, value: 'blue', ifRecord }, 'n3')).toMatchObject({ status: 409 })
+})
+
+test.each([
+  [{ dc1: 2 }, 'keyspace.datacenter-omitted'],
+  [{ dc1: 2, dc2: 0 }, 'alter.started'],
+  [{ dc1: 2, dc2: 1 }, 'alter.started'],
+  [{ replication_factor: 2 }, 'alter.started'],
+  [{ dc1: 2, DC2: 1 }, 'keyspace.unknown-dc'],
+])('an alter from dc1=1,dc2=1 to %j gets %s', async (replication, code) => {
+  const { send } = await createRing({ dc1: 1, dc2: 1 })
+  const preview = await send({ kind: 'alter', keyspace: 'shop', replication, dry: true })
+  expect(preview).toMatchObject({ body: { code } })
+})
+
+test('each advised alter states the factor 0, which is not stored', async () => {
+  const { cluster, send, getRecord } = await createRing({ dc1: 1, dc2: 1 })
+  const argv = ['murmur', 'keyspace', 'alter', 'shop', '--replication', 'dc1=2,dc2=0']
+  const steps = expect.arrayContaining([expect.objectContaining({ argv })])
+  for (const kind of ['create', 'alter'] as const)
+    expect(await send({ ...create(2), kind })).toMatchObject({ body: { error: { steps } } })
+  const alter = { kind: 'alter', keyspace: 'shop', replication: { dc1: 2, dc2: 0 } } as const
+  await send(alter)
+  await cluster.waitFor(() => getRecord().record.moves.length > 0)
+  expect(getRecord().record.moves[0]?.alters?.replication).toEqual(
+    networkTopologyStrategy({ dc1: 2 }),
+  )
+  expect(await send({ ...alter, ifNeeded: true })).toMatchObject({ body: { changed: false } })
+})
