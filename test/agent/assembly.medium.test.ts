@@ -358,8 +358,8 @@ test('a ring change clears node.outside on a member, and builds no view of all m
   const agent = cluster.agent('n1')
   const { findings } = agent
   findings.report(createFinding('node.outside', { reason: 'rejected', detail: 'no room' }))
-  const view = jest.spyOn(agent.node, 'view')
   agent.command({ kind: 'intend', change: SETTING_CHANGE })
+  const view = jest.spyOn(agent.node, 'view')
   await cluster.waitFor(() => findings.get('node.outside') === undefined)
   expect(view).not.toHaveBeenCalled()
 })

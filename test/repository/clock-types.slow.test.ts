@@ -10,6 +10,7 @@ import { assertDefined } from '../../src/base/assert.ts'
 
 const REPORT_FOLDERS = [
   'src/reports',
+  'src/operations',
   'src/agent/api',
   'src/features/doctor',
   'src/features/monitoring',

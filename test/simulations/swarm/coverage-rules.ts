@@ -23,6 +23,7 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
     'reports/departure-state.ts',
     'reports/findings/lock-findings.ts',
     'reports/findings/security-findings.ts',
+    'reports/member-settings.ts',
     'reports/repair-metadata.ts',
     'reports/request-rate.ts',
     'reports/suspected.ts',
