@@ -74,25 +74,24 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
         headers: buildIdentityHeaders(draft, target),
         timeoutMs: RESPONSE_TIMEOUT_MS + DROP_WAIT_MS,
       })
-    let mayBeApplied = false
     /** Resolves to false if the agent finds the preview on the screen outdated. */
     const submit = async (): Promise<boolean> => {
-      mayBeApplied = true
       try {
         await post(build(false, stage.kind === 'previewed' ? stage.preview.digest : undefined))
         return true
       } catch (error) {
-        if (!(error instanceof ClientError) || error.code !== 'change.outdated') throw error
-        mayBeApplied = false
-        return false
+        if (error instanceof ClientError && error.code === 'change.outdated') return false
+        throw error
       }
     }
+    let mayBeApplied = !dry
     if (!dry) setSent(true)
     try {
       if (!dry && (await submit())) {
         updateStage({ kind: 'submitted' })
         onSubmitted()
       } else {
+        mayBeApplied = false
         const preview = v.parse(getResponseSchema('POST /v1/changes'), await post(build(true)))
         updateStage({ kind: 'previewed', preview, hasChanged: !dry })
       }
