@@ -72,6 +72,7 @@ while (!(await isReplica())) await sleep(100)
 let found = 0
 for (const key of keys) if ((await request(`${n4.url}/local/${key}`)) === key) found++
 console.log(`n4 has replaced n3, and has ${found} of them`)
+if (found < keys.length) process.exitCode = 1
 
 await Promise.all([n1, n2, n4].map((node) => node.stop()))
 await rm(base, { recursive: true })

@@ -20,12 +20,18 @@ import {
 
 const YEAR_MS = 365 * 86_400_000
 
-/** Returns the messages of the clock findings in a host's doctor report. */
-function listClockFindings(world: World, host: VirtualHost): string[] {
+/** Returns the clock findings in a host's doctor report. */
+function listClockFindings(world: World, host: VirtualHost) {
   const ring = assertDefined(host.node, 'it runs').ringView()
-  return diagnose(getGossipView(world, host), ring, 0).flatMap(({ code, what }) =>
-    code.startsWith('clock.') ? [what] : [],
+  return diagnose(getGossipView(world, host), ring, 0).filter(({ code }) =>
+    code.startsWith('clock.'),
   )
+}
+
+/** Matches a finding that a node's clock is this far ahead, to within a minute. */
+function findingOf(code: string, node: string, aheadMs: number) {
+  const evidence = expect.objectContaining({ node, aheadMs: expect.closeTo(aheadMs, -5) })
+  return expect.objectContaining({ code, evidence })
 }
 
 function restartWithClockOffset(world: World, host: VirtualHost, offsetMs: number): void {
@@ -37,20 +43,25 @@ function restartWithClockOffset(world: World, host: VirtualHost, offsetMs: numbe
 describe.each([2 * YEAR_MS, -2 * YEAR_MS, -53 * YEAR_MS])(
   'one of four nodes starts with a clock offset of %d ms',
   (offsetMs) => {
-    const { world, hosts } = formCluster(4, { seed: 11 })
-    const skewed = nth(hosts, 3)
-    const joiningNode = world.add('new')
-    restartWithClockOffset(world, skewed, offsetMs)
-    joiningNode.wallClockOffset = offsetMs
-    world.start(joiningNode, world.seedsOf(joiningNode))
-    const elapsedMs = world.until(() => hasGossipConverged(world), 20_000)
+    const startWithSkew = () => {
+      const { world, hosts } = formCluster(4, { seed: 11 })
+      const skewed = nth(hosts, 3)
+      const joiningNode = world.add('new')
+      restartWithClockOffset(world, skewed, offsetMs)
+      joiningNode.wallClockOffset = offsetMs
+      world.start(joiningNode, world.seedsOf(joiningNode))
+      const elapsedMs = world.until(() => hasGossipConverged(world), 20_000)
+      return { world, skewed, joiningNode, elapsedMs }
+    }
 
     test('it still joins, without an identity conflict', () => {
+      const { world, elapsedMs } = startWithSkew()
       expect(elapsedMs).toBeDefined()
       expect(findEvents(world, 'identity.conflict')).toEqual([])
     })
 
     test('all nodes agree on the cluster time used for row timestamps', () => {
+      const { world } = startWithSkew()
       const times = world.live.map((host) => assertDefined(host.node, 'it runs').time(world.now))
       expect(Math.max(...times) - Math.min(...times)).toBeLessThan(1000)
       // Timestamps are encoded as integers.
@@ -58,12 +69,12 @@ describe.each([2 * YEAR_MS, -2 * YEAR_MS, -53 * YEAR_MS])(
     })
 
     test('every node reports it and an equally skewed new node until their clocks are corrected', () => {
-      const skewPattern = `is \\d+ days ${offsetMs > 0 ? 'ahead of' : 'behind'} the others`
-      const expectedMessages = ['n4', 'new'].map((name) =>
-        expect.stringMatching(new RegExp(`^The clock of ${name} ${skewPattern}`)),
-      )
+      const { world, skewed, joiningNode } = startWithSkew()
       for (const host of world.live) {
-        expect(listClockFindings(world, host).sort()).toEqual(expectedMessages)
+        const findings = listClockFindings(world, host)
+        expect(findings).toHaveLength(2)
+        for (const name of ['n4', 'new'])
+          expect(findings).toContainEqual(findingOf('clock.differs', name, offsetMs))
       }
       for (const host of [skewed, joiningNode]) world.setClock(host, 0)
       world.run(60_000)
@@ -86,11 +97,11 @@ describe('one of two nodes starts two years ahead, so there is no majority clock
   test('the skewed node is rejected, and both nodes report the skew', () => {
     const { world, accurate, skewed } = startWithSkew()
     expect(listObservedStates(world, [accurate], skewed)).toEqual(['down'])
-    expect(listClockFindings(world, accurate).join()).toMatch(
-      /n2 started with a clock 73\d days ahead/,
+    expect(listClockFindings(world, accurate)).toContainEqual(
+      findingOf('clock.refused', 'n2', 2 * YEAR_MS),
     )
-    expect(listClockFindings(world, skewed).join()).toMatch(
-      /clock of n1 is 73\d days behind this agent's clock/,
+    expect(listClockFindings(world, skewed)).toContainEqual(
+      findingOf('clock.differs', 'n1', -2 * YEAR_MS),
     )
     const events = findEvents(world, 'member.refused')
     expect(events.map(({ by, event }) => [by, event.member.name])).toEqual([['n1', 'n2']])
@@ -235,7 +246,7 @@ test('a paused node does not mistake old timestamps in queued messages for clock
   expect(assertDefined(stalled.node, 'it runs').time(world.now)).toBe(skewed.node?.time(world.now))
   world.setClock(skewed, -100_000)
   world.run(10_000)
-  expect(listClockFindings(world, stalled)).toEqual([expect.stringContaining('clock of n3')])
+  expect(listClockFindings(world, stalled)).toEqual([findingOf('clock.differs', 'n3', -100_000)])
 })
 
 test.each([2, 4])(
