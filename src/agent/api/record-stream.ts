@@ -18,12 +18,8 @@ import type { Journal } from '../events/journal.ts'
 import { PrivateStream, type MayRead } from './private-stream.ts'
 import { withholdFromRecord } from './private-texts.ts'
 import { StreamSet } from './stream-set.ts'
-import {
-  describeReasons,
-  readDecisions,
-  toReasonFields,
-  toReasonsJson,
-} from '../../cluster/record/record-reasons.ts'
+import { describeReasons, readDecisions } from '../../cluster/record/record-reasons.ts'
+import { toReasonFields, toReasonsJson } from '../../reports/reason-json.ts'
 import type { Scope } from '../system/scope.ts'
 
 /**

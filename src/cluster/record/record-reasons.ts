@@ -29,7 +29,11 @@ export function readReasons({ why }: RingRecord): DisplayReason[] {
   })
 }
 
-/** Returns the requests that this very record decides, with the reason for each that had no effect. */
+/**
+ * Returns the requests that this very record decides, with the reason for each that had no effect.
+ * The two lists pair up by position: the planner appends such a decision and its reason together, and
+ * every other reason has the outcome `done`. Beyond `MAX_RECORD_REASONS`, a decision has no reason.
+ */
 export function readDecisions(record: RingRecord) {
   const rejections = readReasons(record).filter(({ outcome }) => outcome !== 'done')
   return record.settled
@@ -46,19 +50,4 @@ export function describeReasons(record: RingRecord): string[] {
   return readReasons(record).map(({ outcome, text }) =>
     outcome === 'done' ? text : `${outcome}: ${text}`,
   )
-}
-
-/** The `code` and `values` of a reason in an API response; null where there is only a text. */
-export function toReasonFields(reason: { readonly code: string } | undefined): {
-  code: string | null
-  values: Record<string, unknown> | null
-} {
-  if (reason === undefined) return { code: null, values: null }
-  const { code, ...values } = reason
-  return { code, values }
-}
-
-/** The reasons of a record in an API response, in the order of `describeReasons`. */
-export function toReasonsJson(record: RingRecord) {
-  return readReasons(record).map(({ outcome, reason }) => ({ outcome, ...toReasonFields(reason) }))
 }

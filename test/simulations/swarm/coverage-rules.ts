@@ -25,6 +25,7 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
     'reports/findings/security-findings.ts',
     'reports/member-settings.ts',
     'reports/repair-metadata.ts',
+    'reports/reason-json.ts',
     'reports/request-rate.ts',
     'reports/suspected.ts',
     'reports/vote-metadata.ts',

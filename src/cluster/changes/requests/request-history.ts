@@ -15,7 +15,7 @@ import type { RingOutbox } from '../state/ring-outbox.ts'
 import { createRequestCancellation, isCancelled } from './cancel-requests.ts'
 import { containsRequest, isFinished } from './request-predicates.ts'
 import { REQUEST_END_TEXTS, type RequestEndCode } from './request-texts.ts'
-import { type DisplayReason } from '../../record/record-reasons.ts'
+import type { DisplayReason } from '../../record/record-reasons.ts'
 
 const MAX_CANCELLED_HISTORY = 64
 const MAX_VOID_HISTORY = 64
