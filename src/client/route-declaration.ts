@@ -11,8 +11,8 @@ export type Schema = v.GenericSchema
  * is for changing the ring and stopping agents. Both include `read`, and neither includes the
  * other.
  */
-export const ROLES = ['read', 'rows', 'operate'] as const
-export type Role = (typeof ROLES)[number]
+export const ACCESS_ROLES = ['read', 'rows', 'operate'] as const
+export type AccessRole = (typeof ACCESS_ROLES)[number]
 
 /** A body that is not JSON, or that the route's handler parses itself. */
 export interface MediaBody {
@@ -42,7 +42,7 @@ export interface RouteDeclaration {
    * The required role; see `getRequiredRole` for the default. `anyone` needs no token, and is for
    * routes that reveal nothing sensitive.
    */
-  readonly role?: Role | 'anyone'
+  readonly role?: AccessRole | 'anyone'
   /** The query parameters. */
   readonly query?: Readonly<Record<string, Schema>>
   /** Query parameters that are accepted but have no effect. */
@@ -65,6 +65,6 @@ export interface RouteDeclaration {
  * Returns the role that a route requires. Unless declared, it is `read` for GET and `operate`
  * otherwise.
  */
-export function getRequiredRole(route: string, { role }: RouteDeclaration): Role | 'anyone' {
+export function getRequiredRole(route: string, { role }: RouteDeclaration): AccessRole | 'anyone' {
   return role ?? (route.startsWith('GET ') ? 'read' : 'operate')
 }

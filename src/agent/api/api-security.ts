@@ -1,7 +1,7 @@
 /** The API's authentication and TLS, which the security feature implements. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Server } from 'node:https'
-import type { Role } from '../../client/route-declaration.ts'
+import type { AccessRole } from '../../client/route-declaration.ts'
 import type { FindingReporter } from '../health/local-findings.ts'
 import type { HttpResponse } from './http-response.ts'
 
@@ -11,9 +11,9 @@ export interface AccessControl {
   /** Writes the local token to the data directory, which must be locked. Warns if that fails. */
   publishLocalToken(dataDir: string, api: string): Promise<void>
   /** Authorizes a request. Returns the name of its token, or an error response. */
-  admit(request: IncomingMessage, response: ServerResponse, role: Role): string | HttpResponse
+  admit(request: IncomingMessage, response: ServerResponse, role: AccessRole): string | HttpResponse
   /** Returns the grant for the request's bearer token, if the token is known. */
-  getGrant(request: IncomingMessage): { name: string; roles: readonly Role[] } | undefined
+  getGrant(request: IncomingMessage): { name: string; roles: readonly AccessRole[] } | undefined
 }
 
 /** How a listener decides on a request's roles. With neither field, every caller has all roles. */

@@ -7,7 +7,7 @@ import { misplacedTokenResponse } from './audit.ts'
 import { checkApplicationKey } from '../../base/metadata-keys.ts'
 import { command, msg, setting } from '../../base/message.ts'
 import { toSentence } from '../../base/sentence.ts'
-import { ROLES, type Role } from '../../client/route-declaration.ts'
+import { ACCESS_ROLES, type AccessRole } from '../../client/route-declaration.ts'
 import { coreAgentSettings } from '../configuration/settings.ts'
 import type { AgentSources, RouteSet } from '../feature.ts'
 import type { AccessRules } from './api-security.ts'
@@ -59,10 +59,10 @@ export function createKernelRoutes(
     ...sources,
     view: (only) => redactStoreAddresses(sources.view(only)),
   }
-  const getRoles = async (request: IncomingMessage): Promise<readonly Role[]> =>
+  const getRoles = async (request: IncomingMessage): Promise<readonly AccessRole[]> =>
     checksUsers && !(await isOwner(request.socket))
       ? ['read']
-      : (access?.getGrant(request)?.roles ?? ROLES)
+      : (access?.getGrant(request)?.roles ?? ACCESS_ROLES)
   const getMayRead = ({ socket }: IncomingMessage): MayRead | undefined =>
     checksUsers ? () => mayReadPrivateTexts(socket) : undefined
   /** Stores call each other at the addresses in routes and tasks, so their role gets those whole. */

@@ -8,7 +8,7 @@ import { tryParseJson } from '../../base/json.ts'
 import { msg, setting } from '../../base/message.ts'
 import {
   getRequiredRole,
-  type Role,
+  type AccessRole,
   type RouteDeclaration,
 } from '../../client/route-declaration.ts'
 import { routes, type Route } from '../../client/routes.ts'
@@ -165,7 +165,7 @@ class Router implements RequestHandler {
 
   /** Checks that the token has the route's role, and that the request is meant for this agent. */
   private admit(
-    role: Role | 'anyone',
+    role: AccessRole | 'anyone',
     request: IncomingMessage,
     response: ServerResponse,
   ): Admission | HttpResponse {

@@ -5,7 +5,7 @@
  */
 import type { Socket } from 'node:net'
 import { msg, setting } from '../../base/message.ts'
-import type { Role } from '../../client/route-declaration.ts'
+import type { AccessRole } from '../../client/route-declaration.ts'
 import type { Configuration } from '../configuration/configuration.ts'
 import { logMessage, type Log } from '../events/log.ts'
 import { findLookupObstacle, findPeerUser } from '../net/peer-user.ts'
@@ -77,7 +77,7 @@ function startLookup(socket: Socket): Promise<number | undefined> {
   return lookup
 }
 
-export function otherUserResponse(role: Role, cluster: string): HttpResponse {
+export function otherUserResponse(role: AccessRole, cluster: string): HttpResponse {
   const message = `This request requires the role ${role} in the cluster ${cluster}. Without API tokens, only root and the agent's user have it.`
   return errorResponse(403, 'token.role', message, ADVICE)
 }

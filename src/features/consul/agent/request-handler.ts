@@ -6,7 +6,7 @@
  * Invalid requests are therefore rejected with 400.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Role } from '../../../client/route-declaration.ts'
+import type { AccessRole } from '../../../client/route-declaration.ts'
 import {
   auditRequest,
   hasMisplacedToken,
@@ -195,7 +195,7 @@ function isFromPatroni({ headers }: IncomingMessage): boolean {
   return headers['user-agent']?.startsWith('Patroni/') === true
 }
 
-function getRequiredRole(method: string, path: string): Role {
+function getRequiredRole(method: string, path: string): AccessRole {
   // Reading the catalogue needs only `read`. Patroni's keys need `rows`.
   if (method === 'GET' && !path.startsWith('/v1/kv/')) return 'read'
   return isServiceUpdate(method, path) ? 'operate' : 'rows'

@@ -14,7 +14,7 @@ import { OperatorError } from '../../../agent/failure.ts'
 import { FileWatch } from '../../../agent/system/file-watch.ts'
 import type { FindingReporter } from '../../../agent/health/local-findings.ts'
 import { decodeTextFile } from '../../../client/text-encoding.ts'
-import type { Role } from '../../../client/route-declaration.ts'
+import type { AccessRole } from '../../../client/route-declaration.ts'
 import { hasRole, hashToken, parseGrants, type TokenGrant, type Grants } from './grants.ts'
 import { LOCAL_REQUEST, LocalAccess } from './local-access.ts'
 import type { AccessControl } from '../../../agent/api/api-security.ts'
@@ -37,7 +37,7 @@ type LogFunction = (level: LogLevel, text: string) => void
 /** How a request was authorized: its token, and the role that its route requires. */
 interface Authorization {
   readonly grant: TokenGrant
-  readonly role: Role
+  readonly role: AccessRole
 }
 
 /** @throws {OperatorError} tokens.unreadable, tokens.damaged */
@@ -99,7 +99,11 @@ class TokensFileAccess implements AccessControl {
     })
   }
 
-  admit(request: IncomingMessage, response: ServerResponse, role: Role): string | HttpResponse {
+  admit(
+    request: IncomingMessage,
+    response: ServerResponse,
+    role: AccessRole,
+  ): string | HttpResponse {
     const route = `${request.method ?? ''} ${(request.url ?? '').replace(/\?.*/s, '')}`
     const token = getBearerToken(request)
     const unauthorized = (code: string, message: string): HttpResponse =>

@@ -4,13 +4,13 @@
  * to full API access.
  */
 import { createHash, randomBytes } from 'node:crypto'
-import { ROLES, type Role } from '../../../client/route-declaration.ts'
+import { ACCESS_ROLES, type AccessRole } from '../../../client/route-declaration.ts'
 
 /** One entry of the tokens file. */
 export interface TokenGrant {
   /** The token's owner, as shown in the log. Several tokens may share a name. */
   readonly name: string
-  readonly roles: readonly Role[]
+  readonly roles: readonly AccessRole[]
   /** SHA-256 of the token (32 bytes). */
   readonly digest: Uint8Array
 }
@@ -38,7 +38,7 @@ export function validateGrant(name: string, roles: string): string | undefined {
   if (!NAME_PATTERN.test(name))
     return 'the name must be 1 to 64 characters: letters, digits, _ . @ or -'
   if (parseRoles(roles) === undefined)
-    return `the roles must be a comma-separated list of ${ROLES.join(', ')}`
+    return `the roles must be a comma-separated list of ${ACCESS_ROLES.join(', ')}`
   return undefined
 }
 
@@ -65,7 +65,7 @@ export function hashToken(token: string): Uint8Array {
 }
 
 /** Whether the token has the role. Every token implicitly has `read`. */
-export function hasRole({ roles }: TokenGrant, role: Role): boolean {
+export function hasRole({ roles }: TokenGrant, role: AccessRole): boolean {
   return role === 'read' || roles.includes(role)
 }
 
@@ -83,8 +83,8 @@ function parseLine(line: string, lineNumber: number): TokenGrant | string {
   )
 }
 
-function parseRoles(text: string): readonly Role[] | undefined {
+function parseRoles(text: string): readonly AccessRole[] | undefined {
   const names = text.split(',')
-  const roles = ROLES.filter((role) => names.includes(role))
+  const roles = ACCESS_ROLES.filter((role) => names.includes(role))
   return roles.length === names.length ? roles : undefined
 }
