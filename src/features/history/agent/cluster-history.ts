@@ -1,7 +1,7 @@
 /** `GET /v1/history`: collects the histories of all agents, and merges them on this agent's clock. */
 import { errorResponse } from '../../../agent/api/error-response.ts'
 import type { HttpResponse } from '../../../agent/api/http-response.ts'
-import { listKnownNodes } from '../../../agent/api/resolve-node.ts'
+import { listKnownNodes } from '../../../operations/resolve-node.ts'
 import { formatIsoTime } from '../../../agent/events/iso-time.ts'
 import type { AgentSources } from '../../../agent/feature.ts'
 import { encodeToBytes } from '../../../base/codec.ts'
@@ -101,7 +101,10 @@ export async function collectHistory(
 /** A name also selects the nodes that had it before, and one that this agent has forgotten. */
 function selectNode(reference: string | undefined, sources: AgentSources) {
   if (reference === undefined) return { isKnown: true, subjects: [], mentions: [] }
-  const matches = findMatchingNodes(listKnownNodes(sources), reference)
+  const matches = findMatchingNodes(
+    listKnownNodes({ view: sources.view(), current: sources.record() }),
+    reference,
+  )
   const given = utf8Length(reference) > messages.MAX_REFERENCE_BYTES ? '?' : reference || '?'
   const withGiven = (others: string[]) => [given, ...others].slice(0, messages.MAX_REFERENCES)
   return {
