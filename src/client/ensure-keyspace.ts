@@ -59,7 +59,7 @@ async function requestCreation(
     const response = await requests.callAny(
       'POST /v1/changes',
       { body },
-      { extraTimeoutMs: DROP_WAIT_MS },
+      { extraTimeoutMs: DROP_WAIT_MS, signal },
     )
     const waitsFor = 'waitsFor' in response ? response.waitsFor : undefined
     return { waitsFor: typeof waitsFor === 'string' ? waitsFor : undefined }

@@ -1,5 +1,6 @@
 /** Turns a request into a ring change, resolving names to host IDs. */
 import { type JoiningNode, type RingChange } from '../cluster/change-request.ts'
+import { removeDurationUnit } from '../cluster/cluster-settings.ts'
 import { normalizeReplication } from '../cluster/keyspace.ts'
 import { getPlannedLevel, MAX_FEATURE_LEVEL } from '../cluster/record/features.ts'
 import { findRingMember, type RingRecord } from '../cluster/record/record.ts'

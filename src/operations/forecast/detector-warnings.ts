@@ -81,16 +81,27 @@ function warnOfConflicts(
 function describeReplacedValues(
   name: SettingName,
   wanted: number,
+  stored: number | undefined,
   agents: readonly Agent[],
 ): DetectorWarning[] {
-  const getGiven = (agent: Agent): number => Number(agent.settings?.changed[name] ?? -Infinity)
-  return [...Map.groupBy(agents, getGiven)]
-    .filter(([own]) => own > wanted)
-    .map(([own, group]) => ({
-      code: 'setting-lowered',
-      what: `${wanted} is less tolerant than the ${name} of ${own} that it overrides on ${formatList(toNames(group))}`,
-      nodes: toNames(group),
-    }))
+  const format = (value: number): string => `${value} ${detectorSettings[name].unit}`.trim()
+  const getInForce = ({ settings }: Agent): number | undefined =>
+    stored ?? (settings && toGossipSettings(settings)[name])
+  return [...Map.groupBy(agents, getInForce)].flatMap(([inForce, group]): DetectorWarning[] => {
+    if (inForce === undefined || inForce === wanted) return []
+    const nodes = toNames(group)
+    const replaced = `the ${name} of ${format(inForce)} that is in force on ${formatList(nodes)}`
+    if (inForce > wanted)
+      return [
+        {
+          code: 'setting-lowered',
+          what: `${format(wanted)} is less tolerant than ${replaced}`,
+          nodes,
+        },
+      ]
+    const what = `${format(wanted)} overrides ${replaced}`
+    return stored === undefined ? [{ code: 'own-values', what, nodes }] : []
+  })
 }
 
 function warnOfOthers(name: SettingName, others: readonly MemberView[]): DetectorWarning[] {
