@@ -5,7 +5,7 @@
  */
 import { Random } from '../../../../src/base/random.ts'
 import { DEFAULT_TOKENS } from '../../../../src/ring/weight.ts'
-import type { OperatorRequest, RingScenario, ScriptedAction } from '../ring-scenario.ts'
+import type { ScenarioRequest, RingScenario, ScriptedAction } from '../ring-scenario.ts'
 
 /** The seeds of CI are lower. `restored-disk.slow.test.ts` runs each movement instead. */
 const FIRST_SEED = 1020
@@ -20,7 +20,7 @@ interface Movement {
   readonly replicationFactor?: number
 }
 
-const request = (request: OperatorRequest): ScriptedAction => {
+const request = (request: ScenarioRequest): ScriptedAction => {
   return { kind: 'request', by: 'n1', request }
 }
 const DECOMMISSION = request({ kind: 'decommission', node: RESTORED_NODE, force: false })
