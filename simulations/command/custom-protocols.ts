@@ -29,7 +29,7 @@ export async function loadComparedModules(
     const protocol = await importProtocol(href).catch((thrown: unknown) => {
       throw usageError(`${flag} ${file} cannot be loaded: ${errorMessage(thrown)}.`)
     })
-    const name = basename(file).replace(/\.m?js$/, '')
+    const name = basename(file).replace(/\.m?[jt]s$/, '')
     const loaded = { name, description: `the protocol in ${file}`, protocol, code: { url: href } }
     return [file, (given: ComparedProtocol['settings']) => configureModule(loaded, given)] as const
   })

@@ -21,7 +21,7 @@ interface ListedProtocol {
 const MAX_COMBINATIONS = 1000
 
 export function isModulePath(name: string): boolean {
-  return /\.m?js$/.test(name)
+  return /\.m?[jt]s$/.test(name)
 }
 
 /**

@@ -13,6 +13,9 @@ export type ProtocolSources =
 
 /** Comments that begin a line. Those with JSDoc often import types. */
 const COMMENT = /^[ \t]*(?:\/\/.*|\/\*[^]*?\*\/)/gm
+/** TypeScript's statements that load nothing. `import { type A }` and `import type from` load their module. */
+const TYPE_IMPORT =
+  /^[ \t]*(?:import|export)\s+type\s*(?:\{[^{}'"]*\}|\*(?:\s*as\s+[\w$]+)?|\s[\w$]+)\s*\bfrom\s*(['"]).+?\1/gm
 const STATIC_IMPORT = /\b(?:from|import)\s*(?:\/\*[^]*?\*\/\s*)*(['"])(.+?)\1/g
 const OTHER_INPUT = /\b(?:import|require|fetch)\s*\(|\b(?:process|globalThis)\s*(?:\[|\??\.\w+)/
 
@@ -24,7 +27,7 @@ export function readProtocolSources(url: string): ProtocolSources {
   for (const module of modules) {
     const text = readFileSync(new URL(module), 'utf8')
     texts.push(text)
-    const code = text.replace(COMMENT, '')
+    const code = text.replace(COMMENT, '').replace(TYPE_IMPORT, '')
     const [input] = OTHER_INPUT.exec(code) ?? []
     if (input !== undefined) return { kind: 'incomplete', input }
     for (const [, , specifier = ''] of code.matchAll(STATIC_IMPORT)) {

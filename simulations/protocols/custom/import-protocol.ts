@@ -1,11 +1,38 @@
 /** Imports a custom protocol from a module. */
+import { errorCodes, errorMessage } from '../../../src/base/error-details.ts'
 import type { SimulatedProtocol } from '../../../src/base/simulated-protocol.ts'
+
+const IMPORT_REMEDY =
+  'Name an imported file with its own extension, such as ./view.ts, and import types with `import type`'
+
+/** What to do about each code with which Node.js refuses TypeScript. */
+const REMEDIES: Readonly<Record<string, string>> = {
+  ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX:
+    'Node.js only removes types. Replace enums, namespaces and parameter properties: tsc finds them with erasableSyntaxOnly',
+  ERR_UNSUPPORTED_NODE_MODULES_TYPE_STRIPPING: 'Copy the file out of node_modules',
+  ERR_MODULE_NOT_FOUND: IMPORT_REMEDY,
+}
 
 /** @throws {Error} if the module is missing or exports no protocol */
 export async function importProtocol(url: string): Promise<SimulatedProtocol> {
-  const module: unknown = await import(url)
+  const module: unknown = await import(url).catch((thrown: unknown) => {
+    const remedy = findRemedy(thrown, url)
+    if (remedy === undefined) throw thrown
+    throw new Error(`${errorMessage(thrown).replace(/\.$/, '')}. ${remedy}`)
+  })
   if (isProtocol(module)) return module
   throw new Error('it does not `export function start(node) { ... }`, see docs/scenarios.md')
+}
+
+function findRemedy(thrown: unknown, url: string): string | undefined {
+  const isMissing = Reflect.get(Object(thrown), 'url') === url
+  if (!/\.m?ts$/.test(url) || isMissing) return undefined
+  const [code = ''] = errorCodes(thrown)
+  if (code !== '' || !(thrown instanceof SyntaxError)) return REMEDIES[code]
+  // These errors have no code. Node.js reads a .ts file as CommonJS if its package.json says so.
+  if (/outside a module|token 'export'/.test(thrown.message))
+    return 'Give the file the extension .mts'
+  return thrown.message.includes('export') ? IMPORT_REMEDY : undefined
 }
 
 function isProtocol(value: unknown): value is SimulatedProtocol {
