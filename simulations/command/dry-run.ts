@@ -7,6 +7,7 @@ import {
   listChangedSettings,
   type Scenario,
 } from '../engine/scenario.ts'
+import { listGoneSeedWarnings } from '../scenarios/gone-seeds.ts'
 import { formatTable } from '../../src/cli/layout/table.ts'
 import { capitalize } from './conclusion.ts'
 import {
@@ -61,6 +62,9 @@ export function formatDryRun(plan: SimulationPlan, { combinations, seeds }: Swee
         ? `All nodes must have converged ${formatScenarioTime(scenario.recoveryPhase)} after the last fault.`
         : 'It continues until every node has the final ring.',
     ...(scenario.deadHost === true ? ['A second run has an outage in place of each crash.'] : []),
+    ...(variants.some(({ implementation }) => implementation === undefined)
+      ? listGoneSeedWarnings(scenario, true).map(({ message }) => message)
+      : []),
     'Nothing was run.',
   ]
     .map((line) => `${line}\n`)
