@@ -62,7 +62,8 @@ import {
   MAX_LATENCY_MS,
   MAX_MATRIX_FILE_BYTES,
 } from '../../simulations/command/data-files/latency-matrix.ts'
-import { MAX_PICKS } from '../../simulations/command/scenario-schema.ts'
+import { MAX_WORKLOAD_RECEIPTS } from '../../simulations/command/gossip-file.ts'
+import { MAX_PICKS, MAX_PUBLICATIONS } from '../../simulations/command/scenario-schema.ts'
 import { MAX_EXPANDED_SIZE } from '../../simulations/command/yaml-aliases.ts'
 import { MAX_UNSKIPPED_MS } from '../../simulations/engine/scenario.ts'
 import { MAX_SCENARIO_BYTES } from '../../simulations/command/scenario-file.ts'
@@ -202,6 +203,7 @@ const limits: Readonly<Record<string, string>> = {
   'Scenario file with its aliases expanded': `${formatCount(MAX_EXPANDED_SIZE)} values and characters`,
   "A scenario's latency matrix": `${formatBytes(MAX_MATRIX_FILE_BYTES)}, and ${formatSeconds(MAX_LATENCY_MS)} in a cell`,
   "A scenario's file of edges": formatBytes(MAX_EDGE_FILE_BYTES),
+  'Publications of a workload': `${formatCount(MAX_PUBLICATIONS)}, and ${formatCount(MAX_WORKLOAD_RECEIPTS)} divided by the number of nodes`,
   'Picks per node in a random graph': formatCount(MAX_PICKS),
   "Time of a scenario's step": `${MAX_UNSKIPPED_MS / 86_400_000} days; ${formatCount(MAX_RUN_DAYS)} days with \`skipsIdleTime\``,
   'Span of a fault or of the recovery phase, and `--duration`': `${MAX_UNSKIPPED_MS / 86_400_000} days`,

@@ -31,7 +31,7 @@ export class InformedCurve {
 
   /**
    * Adds the next point of an update's own curve. A new update begins where the source changes or
-   * the fraction does not rise.
+   * the fraction does not rise. One that reached no node has a single point, of 0.
    *
    * @param source identifies the run and the node that published the update
    */
@@ -48,13 +48,10 @@ export class InformedCurve {
     this.lastFraction = fraction
   }
 
-  /**
-   * The times at which the mean fraction rises. Empty if there was no update.
-   * @param lostUpdates the updates that reached no node, and so added no point
-   */
-  getSamples(lostUpdates = 0): InformedSample[] {
+  /** The times at which the mean fraction rises. Empty if there was no update. */
+  getSamples(): InformedSample[] {
     const samples: InformedSample[] = []
-    const count = this.updates + lostUpdates
+    const count = this.updates
     let sum = 0
     let squares = 0
     for (const [bin, gain] of this.gains.entries()) {
