@@ -12,7 +12,12 @@ import { commonOptions } from '../scenarios/built-in/common-options.ts'
 import { MAX_NODES, type NamedScenario } from '../scenarios/built-in/named.ts'
 import { createSettingOption } from '../../src/cli/agent-command.ts'
 import type { CommandContext } from '../../src/cli/command-context.ts'
-import type { AxisRange, ClusterOptions, SimulateOptions } from './options.ts'
+import {
+  AXIS_SCALES,
+  type AxisRange,
+  type ClusterOptions,
+  type SimulateOptions,
+} from './options.ts'
 import { addScenarioHelp } from './scenario-help.ts'
 import { addShowOptions } from './show.ts'
 import { parseSeeds, type SeedSeries } from './sweep/seeds.ts'
@@ -225,10 +230,17 @@ function addCommonOptions(command: Command): Command {
     .option('--json', 'print JSON (stable; see docs/simulations.md)')
     .option('--report <FILE>', 'write a self-contained HTML report with plots')
     .option('--figure <FILE>', "write the scenario's main plot, as SVG or PDF")
+    .option('--title <TEXT>', 'the title of the figure; an empty one leaves it out')
     .option('--x-label <TEXT>', "the label of the figure's x axis")
     .option('--y-label <TEXT>', "the label of the figure's y axis")
     .option('--x-range <MIN,MAX>', "the ends of the figure's x axis, in its unit", parseRangeOption)
     .option('--y-range <MIN,MAX>', "the ends of the figure's y axis, in its unit", parseRangeOption)
+    .addOption(
+      new Option('--x-scale <SCALE>', "the scale of the figure's x axis").choices(AXIS_SCALES),
+    )
+    .addOption(
+      new Option('--y-scale <SCALE>', "the scale of the figure's y axis").choices(AXIS_SCALES),
+    )
     .option(
       '--curve-label <TEXT>',
       'the name of a curve of the figure; repeat it in the order of the legend',

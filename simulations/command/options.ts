@@ -4,17 +4,32 @@ import type { SeedSeries } from './sweep/seeds.ts'
 
 export type AxisRange = readonly [min: number, max: number]
 
+export const AXIS_SCALES = ['linear', 'log'] as const
+export type AxisScale = (typeof AXIS_SCALES)[number]
+
 /** The user's changes to the plot of `--figure`. */
 export interface FigureOptions {
+  readonly title?: string
   readonly xLabel?: string
   readonly yLabel?: string
   readonly xRange?: AxisRange
   readonly yRange?: AxisRange
+  readonly xScale?: AxisScale
+  readonly yScale?: AxisScale
   /** In the order of the legend. */
   readonly curveLabel?: readonly string[]
 }
 
-export const FIGURE_OPTIONS = ['xLabel', 'yLabel', 'xRange', 'yRange', 'curveLabel'] as const
+export const FIGURE_OPTIONS = [
+  'title',
+  'xLabel',
+  'yLabel',
+  'xRange',
+  'yRange',
+  'xScale',
+  'yScale',
+  'curveLabel',
+] as const
 
 export interface SimulateOptions extends ShowOptions, FigureOptions {
   readonly seed: number

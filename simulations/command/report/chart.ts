@@ -8,7 +8,7 @@ import { escapeText } from '../../../src/base/escape-text.ts'
 import { escapeXml } from '../../../src/features/common/core/markup/svg.ts'
 import { wrapWithUnits } from '../text-layout.ts'
 import { drawMarkers } from './curve-styles.ts'
-import { palette, type Chart, type LegendEntry } from './drawing.ts'
+import { palette, type Axis, type Chart, type LegendEntry } from './drawing.ts'
 
 export const WIDE_PLOT_PX = 760
 /** What a card of the report leaves of a screen of 390 pixels. */
@@ -41,12 +41,12 @@ export function renderChart(chart: Chart, width: number, conditions?: string): s
   const { label, x, marks = [], legend = [], note, warning, marginRight = MARGIN_RIGHT_PX } = chart
   const area = layOutArea(chart, width)
   const footer = new Footer(width, area.marginLeft)
-  footer.addText(x?.label, palette.text, 'middle')
+  footer.addText(labelAxis(x), palette.text, 'middle')
   footer.addLegend(legend)
   footer.addText(warning, palette.fault)
   footer.addText(note, palette.muted)
   footer.addText(conditions && `With ${conditions}.`, palette.muted)
-  const yLabel = wrapText(area.y?.label ?? '', width - EDGE_PX)
+  const yLabel = wrapText(labelAxis(area.y), width - EDGE_PX)
   const marginTop = MARGIN_TOP_PX + LINE_HEIGHT_PX * Math.max(0, yLabel.length - 1)
   const marginBottom = footer.height + 2 * EDGE_PX
   const drawn: unknown = Plot.plot({
@@ -67,7 +67,7 @@ export function renderChart(chart: Chart, width: number, conditions?: string): s
       fontSize: '13px',
     },
     x: { ...x, label: null },
-    y: { labelArrow: 'none', ...area.y, ...(yLabel.length > 1 && { label: yLabel.join('\n') }) },
+    y: { labelArrow: 'none', ...area.y, ...(yLabel.length > 0 && { label: yLabel.join('\n') }) },
     marks: [chart.drawXAxis?.(width), ...marks, ...area.marks, ...footer.marks],
   })
   // A standalone SVG file needs the namespace, unlike inline SVG.
@@ -78,6 +78,22 @@ export function renderChart(chart: Chart, width: number, conditions?: string): s
     )
     .replaceAll('&nbsp;', '\u00a0')
     .replaceAll(/[^\n]+/g, escapeText)
+}
+
+/** Says in the label, whoever wrote it, if equal distances on the axis are not equal differences. */
+function labelAxis(axis: Axis | undefined): string {
+  const label = axis?.label ?? ''
+  const byType =
+    axis?.type === 'symlog'
+      ? 'logarithmic above 1'
+      : axis?.type === 'log'
+        ? 'logarithmic'
+        : 'linear'
+  const scale = axis?.spacing ?? byType
+  if (scale === 'linear') return label
+  return / \([^()]*\)$/.test(label)
+    ? `${label.slice(0, -1)}, ${scale})`
+    : `${label} (${scale})`.trim()
 }
 
 export function createDocument(): unknown {
@@ -188,7 +204,7 @@ export function measureText({ length }: string): number {
 }
 
 /** Also breaks a word that is longer than a line, such as a protocol with many settings. */
-function wrapText(text: string, width: number): string[] {
+export function wrapText(text: string, width: number): string[] {
   const letters = Math.floor(width / LETTER_WIDTH_PX)
   return wrapWithUnits(text, letters).flatMap(
     (line) => line.match(new RegExp(`.{1,${letters}}`, 'gu')) ?? [],

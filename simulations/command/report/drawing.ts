@@ -13,14 +13,26 @@ export interface Drawing {
 
 export type Datum = Readonly<Record<string, string | number | null>>
 
+export type Spacing = 'linear' | 'logarithmic' | 'not to scale'
+
+/** Its label does not name the scale: `chart.ts` adds that to any label. */
+export interface Axis extends Plot.ScaleOptions {
+  /** Set if the marks have computed their positions, so that `type` does not tell. */
+  readonly spacing?: Spacing
+}
+
 /** A plot without its size and margins, so that it can be laid out for any width. */
-export interface Chart extends Pick<Plot.PlotOptions, 'x' | 'y' | 'marks' | 'marginRight'> {
+export interface Chart extends Pick<Plot.PlotOptions, 'marks' | 'marginRight'> {
+  readonly x?: Axis
+  readonly y?: Axis
   /** What the drawing shows, for screen readers. */
   readonly label: string
   /** The height of the area within the axes, or the names of the rows that it consists of. */
   readonly area: number | readonly string[]
   /** Replaces the default x axis by one whose labels fit a plot of this width. */
   readonly drawXAxis?: (width: number) => Plot.Markish
+  /** Lays out that axis anew. Returns undefined if its values do not allow the spacing. */
+  readonly respaceX?: (spacing: Spacing) => Pick<Chart, 'x' | 'drawXAxis' | 'marks'> | undefined
   /** Whether the marks end at the axes. */
   readonly isClipped?: boolean
   readonly legend?: readonly LegendEntry[]

@@ -1,7 +1,8 @@
-/** Gives a chart the labels and ranges that the user has chosen for `--figure`. */
+/** Gives a chart the labels, ranges and scales that the user has chosen for `--figure`. */
 import * as Plot from '@observablehq/plot'
 import { formatCount } from '../../../src/base/quantity.ts'
-import type { AxisRange, FigureOptions } from '../options.ts'
+import { usageError } from '../../../src/cli/failure.ts'
+import type { AxisRange, AxisScale, FigureOptions } from '../options.ts'
 import { createDocument } from './chart.ts'
 import type { Chart } from './drawing.ts'
 
@@ -11,7 +12,10 @@ const CUT_OFF_NOTE = 'What lies outside the axes is cut off.'
 /** Keeps a marker whole at either end of a range. */
 const INSET_PX = 6
 
-/** @returns the warnings too, which name what has no effect, and what a range hides */
+/**
+ * @returns the warnings too, which name what has no effect, and what a range hides
+ * @throws {CommandFailure} if an axis cannot have the chosen scale
+ */
 export function applyFigureOptions(
   original: Chart,
   options: FigureOptions,
@@ -21,6 +25,8 @@ export function applyFigureOptions(
   for (const axis of ['x', 'y'] as const) {
     const { [`${axis}Range` as const]: range, [`${axis}Label` as const]: label } = options
     const hasRows = axis === 'y' && typeof chart.area !== 'number'
+    const scale = options[`${axis}Scale`]
+    if (scale !== undefined) chart = withScale(chart, axis, scale, range)
     if (range !== undefined && (hasRows || (axis === 'x' && chart.drawXAxis !== undefined)))
       warnings.push(`--${axis}-range has no effect: that axis lists what was run.`)
     else if (range !== undefined) {
@@ -56,13 +62,35 @@ function round(value: number): number {
   return Number(value.toPrecision(4))
 }
 
+/** No point is dropped: a logarithmic axis that would have to show 0 is refused. */
+function withScale(chart: Chart, axis: Axis, type: AxisScale, range: AxisRange | undefined): Chart {
+  const refuse = (why: string): Error => usageError(`--${axis}-scale ${type}: ${why}.`)
+  if (axis === 'y' && typeof chart.area !== 'number') throw refuse('the rows have names')
+  if (axis === 'x' && chart.drawXAxis !== undefined) {
+    const respaced = chart.respaceX?.(type === 'log' ? 'logarithmic' : 'linear')
+    if (respaced !== undefined) return { ...chart, ...respaced }
+    throw refuse(`the values of that axis must be ${type === 'log' ? 'positive ' : ''}numbers`)
+  }
+  const isKept = (chart[axis]?.type ?? 'linear') === type
+  const [least = 0] = range ?? (isKept ? [1] : findExtent(chart, axis))
+  if (type === 'log' && least <= 0)
+    throw refuse(`that axis reaches ${round(least)}. Choose a positive --${axis}-range`)
+  if (isKept) return chart
+  const chosen = { domain: undefined, ticks: undefined, nice: true, zero: type === 'linear' }
+  const tickFormat = type === 'log' ? '~g' : undefined
+  return {
+    ...chart,
+    [axis]: { ...chart[axis], ...chosen, type, tickFormat },
+    marks: listDataMarks(chart, axis),
+  }
+}
+
 /** Drops the ticks that were chosen for the former range. A logarithmic axis cannot reach 0. */
 function withRange(chart: Chart, axis: Axis, domain: AxisRange): Chart {
   const scale = chart[axis] ?? {}
   const isLinear = domain[0] <= 0 && (scale.type === 'log' || scale.type === 'symlog')
   const linear = isLinear && {
     type: 'linear',
-    label: scale.label?.replace(/ \(logarithmic.*\)$/, ''),
     tickFormat: undefined,
   }
   return {

@@ -9,7 +9,7 @@ import { shellQuote } from '../../../src/base/shell-quote.ts'
 import { FIGURE_OPTIONS, type FigureOptions } from '../options.ts'
 import { warn } from '../ignored-input.ts'
 import { toFigureFile, writeOutputFile } from '../output-files.ts'
-import { renderChart, WIDE_PLOT_PX } from './chart.ts'
+import { renderChart, WIDE_PLOT_PX, wrapText } from './chart.ts'
 import type { Drawing } from './drawing.ts'
 import { applyFigureOptions } from './figure-options.ts'
 
@@ -19,10 +19,6 @@ interface FigureSource {
   readonly conditions?: string
   readonly options?: FigureOptions
 }
-
-/** The font of a PDF has only these scripts. */
-const UNPRINTABLE_LETTER =
-  /(?![\p{sc=Latin}\p{sc=Greek}\p{sc=Cyrillic}\p{sc=Common}])\p{L}|\p{Emoji_Presentation}/u
 
 /**
  * Writes the first plot, as PDF if the file name ends in `.pdf`.
@@ -38,19 +34,20 @@ export async function writeFigure(
   const command = [runCommand, ...listFigureFlags(options)].join(' ')
   const { chart, warnings } = applyFigureOptions(drawing.chart, options)
   warn(warnings, context)
-  const svg = createSvgFile(renderChart(chart, WIDE_PLOT_PX, conditions), drawing.title, command)
+  const title = escapeText(options.title ?? drawing.title)
+  const svg = createSvgFile(renderChart(chart, WIDE_PLOT_PX, conditions), title, command)
   if (toFigureFile(file) !== file)
     warn([`--figure writes only SVG and PDF, so the plot is in ${escapeText(file)}.svg.`], context)
   if (!/\.pdf$/i.test(file)) return writeOutputFile(toFigureFile(file), svg, context)
-  const [letter] = UNPRINTABLE_LETTER.exec(svg.replace(/<desc>.*?<\/desc>/s, '')) ?? []
+  const { findUnprintable, renderPdf } = await import('./pdf.ts')
+  const letter = findUnprintable(svg)
   if (letter !== undefined) {
     await writeOutputFile(`${file}.svg`, svg, context)
     throw new CommandFailure(
       `the font of a PDF lacks ${letter}, so the plot is in ${escapeText(file)}.svg.`,
     )
   }
-  const { renderPdf } = await import('./pdf.ts')
-  return writeOutputFile(file, await renderPdf(svg, drawing.title, command), context)
+  return writeOutputFile(file, await renderPdf(svg, title, command), context)
 }
 
 function listFigureFlags(options: FigureOptions): string[] {
@@ -68,18 +65,25 @@ function listFigureFlags(options: FigureOptions): string[] {
 function createSvgFile(svg: string, title: string, command: string): string {
   const style = `<style>${themeVariablesCss('svg')}</style>`
   const metadata = `<title>${escapeXml(title)}</title><desc>${escapeXml(command)}</desc>`
-  const heading = `<text x="4" y="-12" text-anchor="start" font-size="16" font-weight="600">${escapeXml(title)}</text>`
-  return `${svg.replace(/^<svg[^>]*>/, (tag) => `${addHeadingSpace(tag)}${metadata}${style}${heading}`)}\n`
+  const lines = wrapText(title, HEADING_WIDTH_PX)
+  const heading = lines.map((line, i) => {
+    const y = -12 - HEADING_LINE_PX * (lines.length - 1 - i)
+    return `<text x="4" y="${y}" text-anchor="start" font-size="16" font-weight="600">${escapeXml(line)}</text>`
+  })
+  const space = title === '' ? 0 : HEADING_HEIGHT_PX + HEADING_LINE_PX * (lines.length - 1)
+  return `${svg.replace(/^<svg[^>]*>/, (tag) => `${addHeadingSpace(tag, space)}${metadata}${style}${heading.join('')}`)}\n`
 }
 
 export const HEADING_HEIGHT_PX = 32
+const HEADING_LINE_PX = 20
+/** The letters of a heading are larger than those that `wrapText` measures. */
+const HEADING_WIDTH_PX = (WIDE_PLOT_PX * 13) / 16
 
-function addHeadingSpace(tag: string): string {
+function addHeadingSpace(tag: string, space: number): string {
   return tag
-    .replace(/ height="(\d+)"/, (_, height) => ` height="${Number(height) + HEADING_HEIGHT_PX}"`)
+    .replace(/ height="(\d+)"/, (_, height) => ` height="${Number(height) + space}"`)
     .replace(
       / viewBox="0 0 (\d+) (\d+)"/,
-      (_, width, height) =>
-        ` viewBox="0 -${HEADING_HEIGHT_PX} ${width} ${Number(height) + HEADING_HEIGHT_PX}"`,
+      (_, width, height) => ` viewBox="0 ${-space} ${width} ${Number(height) + space}"`,
     )
 }

@@ -39,7 +39,7 @@ export function plotPropagation(
   const chart: Chart = {
     label: 'Fraction of nodes reached, by time since the update',
     area: 260,
-    x: { type: 'log', label: 'ms since the update (logarithmic)', ticks: 4, tickFormat: '~f' },
+    x: { type: 'log', label: 'ms since the update', ticks: 4, tickFormat: '~f' },
     y: { label: '% of nodes reached', percent: true, grid: true, domain: [0, 100] },
     marks: [
       Plot.lineY(clampToAxis(theory?.coverage ?? []), {

@@ -62,7 +62,7 @@ export function plotOwnMeasure(
     ]
   })
   const y: Plot.ScaleOptions = isLog
-    ? { label: `${description} (logarithmic)`, type: 'log', nice: true, tickFormat: '~e' }
+    ? { label: description, type: 'log', nice: true, tickFormat: '~e' }
     : { label: description, zero: true, nice: true, tickFormat: formatTick }
   const title = `${capitalize(description)}, over time`
   return {

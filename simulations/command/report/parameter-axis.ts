@@ -7,14 +7,13 @@ import { ln } from '../../../src/base/math.ts'
 import { isQuantityUnit } from '../../engine/units.ts'
 import { formatParameterValue, getParameterLabel, getParameterUnit } from '../parameters.ts'
 import { measureText, WIDE_PLOT_PX } from './chart.ts'
+import type { Axis, Spacing } from './drawing.ts'
 
 /** The axis is logarithmic if its largest value is at least this many times the smallest. */
 const LOG_AXIS_RATIO = 8
 /** What the margins and insets take of a plot's width. */
 const MARGINS_PX = 116
 const LABEL_GAP_PX = 8
-
-type Spacing = 'linear' | 'logarithmic' | 'not to scale'
 
 interface Tick {
   /** The bare value. */
@@ -24,7 +23,9 @@ interface Tick {
 }
 
 export interface ParameterAxis {
-  readonly scale: Plot.ScaleOptions
+  readonly scale: Axis
+  /** Those that its values allow. */
+  readonly spacings: readonly Spacing[]
   readonly getPosition: (value: string) => number
   /** @param width that of the whole plot */
   readonly draw: (width: number) => Plot.Markish
@@ -33,29 +34,34 @@ export interface ParameterAxis {
 /**
  * @param texts the distinct values of the parameter, without units
  * @param ownUnit that of a protocol's parameter
+ * @param chosen by default, the one that suits the values
  */
 export function createParameterAxis(
   name: string,
   texts: readonly string[],
   ownUnit?: string,
+  chosen?: Spacing,
 ): ParameterAxis {
   // Shares and counts of nodes have only 0 in common.
   const isShare = texts.every((text) => text === '0' || text.endsWith('%'))
   const isNumeric = texts.every((text) => Number.isFinite(isShare ? toNumber(text) : Number(text)))
   const sorted = isNumeric ? texts.toSorted((one, other) => toNumber(one) - toNumber(other)) : texts
-  const spacing = isNumeric ? chooseSpacing(name, sorted) : 'not to scale'
-  const ticks = createTicks(name, sorted, spacing)
+  const spacing = isNumeric ? (chosen ?? chooseSpacing(name, sorted)) : undefined
+  const ticks = createTicks(name, sorted, spacing ?? 'not to scale')
   const unit = getParameterUnit(name)
   // The ticks of a quantity have their own units.
-  const notes = isNumeric ? [ownUnit ?? (isQuantityUnit(unit) ? '' : unit), spacing] : []
-  const shown = notes.filter((note) => !['', 'linear', name].includes(note))
+  const shown = isNumeric ? (ownUnit ?? (isQuantityUnit(unit) ? '' : unit)) : ''
   const label = getParameterLabel(name)
   return {
     scale: {
-      label: shown.length === 0 ? label : `${label} (${shown.join(', ')})`,
+      label: ['', name].includes(shown) ? label : `${label} (${shown})`,
       type: 'linear',
+      ...(spacing && { spacing }),
       domain: [ticks[0]?.position, ticks.at(-1)?.position],
     },
+    spacings: isNumeric
+      ? ['linear', ...(toNumber(sorted[0]) > 0 ? (['logarithmic'] as const) : [])]
+      : [],
     getPosition: (value) => ticks.find((tick) => tick.value === value)?.position ?? NaN,
     draw: (width) =>
       Plot.axisX(selectReadable(ticks, width), { x: 'position', text: 'text', label: null }),

@@ -2,6 +2,7 @@
  * Renders a plot as a single-page PDF of the same size, with vector graphics and an embedded font,
  * as publishers require. The output is deterministic.
  */
+import { create } from 'fontkit'
 import pdfmake from 'pdfmake'
 import fonts from 'pdfmake/build/vfs_fonts.js'
 import { assertDefined } from '../../../src/base/assert.ts'
@@ -10,14 +11,28 @@ import { lightThemeCss } from '../../../src/features/common/core/markup/theme.ts
 const POINTS_PER_PIXEL = 0.75
 const MARGIN_POINTS = 4
 
+const FONT_FILES = { normal: 'Roboto-Regular.ttf', bold: 'Roboto-Medium.ttf' }
+
+function readFont(file: string): Buffer {
+  return Buffer.from(assertDefined(fonts[file], file), 'base64')
+}
+
+/** Returns a character of the plot's text that the font would draw as a box. */
+export function findUnprintable(svg: string): string | undefined {
+  const text = svg.replaceAll(/<(title|desc|style)>.*?<\/\1>|<[^>]*>|\n/gs, '')
+  const faces = Object.values(FONT_FILES).map((file) => create(readFont(file)))
+  return Iterator.from(text).find((character) =>
+    faces.some((face) => !face.hasGlyphForCodePoint(character.codePointAt(0) ?? 0)),
+  )
+}
+
 /**
  * @param svg the output of `createSvgFile`
  * @param command the command that produced the plot
  */
 export function renderPdf(svg: string, title: string, command: string): Promise<Uint8Array> {
-  const font = (file: string): Buffer => Buffer.from(assertDefined(fonts[file], file), 'base64')
   pdfmake.setFonts({
-    Roboto: { normal: font('Roboto-Regular.ttf'), bold: font('Roboto-Medium.ttf') },
+    Roboto: { normal: readFont(FONT_FILES.normal), bold: readFont(FONT_FILES.bold) },
   })
   pdfmake.setUrlAccessPolicy(() => false)
   pdfmake.setLocalAccessPolicy(() => false)

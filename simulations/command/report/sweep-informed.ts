@@ -100,7 +100,7 @@ function createTimeScale({ start, end }: TimeRange): Plot.ScaleOptions {
   return {
     type: 'log',
     domain: [start, end],
-    label: 'ms since the update (logarithmic)',
+    label: 'ms since the update',
     ticks: TICKS_MS.filter((ms) => ms >= start && ms <= end),
     tickFormat: String,
   }

@@ -6,7 +6,7 @@ import * as Plot from '@observablehq/plot'
 import type { Theory } from '../../scenarios/measures/theory.ts'
 import type { RunGroup } from '../sweep/tally.ts'
 import { drawMarkers } from './curve-styles.ts'
-import type { Drawing } from './drawing.ts'
+import type { Drawing, Spacing } from './drawing.ts'
 import { createParameterAxis } from './parameter-axis.ts'
 import {
   clampIntervals,
@@ -56,7 +56,11 @@ interface Trend {
   readonly yAxis: ValueAxis
 }
 
-export function plotTrend(input: MeasurePlotInput, options: TrendOptions): Drawing {
+export function plotTrend(
+  input: MeasurePlotInput,
+  options: TrendOptions,
+  spacing?: Spacing,
+): Drawing {
   const { measure, title } = input
   const groups = input.points.map(({ group }) => group)
   const getValue = ({ varied }: RunGroup): string => varied[options.axis] ?? ''
@@ -64,6 +68,7 @@ export function plotTrend(input: MeasurePlotInput, options: TrendOptions): Drawi
     options.axis,
     [...new Set(input.groups.map(getValue))],
     options.axisUnit,
+    spacing,
   )
   const getX = ({ group }: Row): number => xAxis.getPosition(getValue(group))
   const points = input.points.toSorted((one, other) => getX(one) - getX(other))
@@ -79,6 +84,11 @@ export function plotTrend(input: MeasurePlotInput, options: TrendOptions): Drawi
     area: HEIGHT_PX,
     x: { ...xAxis.scale, inset: MAX_SPREAD_PX / 2 + 4 },
     drawXAxis: xAxis.draw,
+    respaceX(chosen: Spacing) {
+      if (!xAxis.spacings.includes(chosen)) return undefined
+      const { x = {}, drawXAxis = xAxis.draw, marks = [] } = plotTrend(input, options, chosen).chart
+      return { x, drawXAxis, marks }
+    },
     y: { ...yAxis.scale, insetBottom: INSET_BOTTOM_PX },
     marks: [
       ...yAxis.marks,

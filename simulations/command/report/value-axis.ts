@@ -52,9 +52,14 @@ export function createValueAxis(
       : allTicks
   const ticks = hasZero ? [0, ...mainTicks] : mainTicks
   const top = Math.max(maximum, ...ticks)
-  const label = `${unit} (logarithmic${hasZero ? ' above 1' : ''})`
   return {
-    scale: { grid: true, label, type: hasZero ? 'symlog' : 'log', domain: [floor, top], ticks },
+    scale: {
+      grid: true,
+      label: unit,
+      type: hasZero ? 'symlog' : 'log',
+      domain: [floor, top],
+      ticks,
+    },
     marks: [numberedAxis(axis, ticks)],
     floor,
   }

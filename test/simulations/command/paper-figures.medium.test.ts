@@ -6,6 +6,8 @@ import { afterAll, expect, test } from '@jest/globals'
 import type { Chart } from '../../../simulations/command/report/drawing.ts'
 import { applyFigureOptions } from '../../../simulations/command/report/figure-options.ts'
 import { drawGraph } from '../../../simulations/command/report/graph-layout.ts'
+import { findUnprintable } from '../../../simulations/command/report/pdf.ts'
+import { FIGURES } from '../../../docs/figures.mjs'
 import { createValueAxis } from '../../../simulations/command/report/value-axis.ts'
 import { createNodes, createScenario } from '../../../simulations/scenarios/built-in/cluster.ts'
 import { runCli } from '../../../src/cli/run.ts'
@@ -52,12 +54,55 @@ test("the user's text stays text in a description and in every label", async () 
   expect(await simulate('--protocols ./own.mjs --figure own.pdf', ...labels)).toBe(0)
 })
 
-test('a letter that a PDF cannot show leaves the plot as SVG', async () => {
-  expect(await simulate('--protocols ./own.mjs --figure far.pdf --x-label 時間')).toBe(1)
-  expect([existsSync(join(folder, 'far.pdf')), read('far.pdf.svg').includes('時間')]).toEqual([
+test.each([
+  ['--x-label', '時間'],
+  ['--curve-label', '→'],
+  ['--title', '⌈n⌉'],
+])('%s %s, which a PDF cannot show, leaves the plot as SVG', async (flag, text) => {
+  expect(await simulate('--protocols ./own.mjs --figure far.pdf', flag, text)).toBe(1)
+  expect([existsSync(join(folder, 'far.pdf')), read('far.pdf.svg').includes(text)]).toEqual([
     false,
     true,
   ])
+})
+
+test("the font has all characters of the product's own plots", () => {
+  const figures = new URL('../../../docs/figures/', import.meta.url)
+  const svgs = Object.keys(FIGURES).map((name) =>
+    readFileSync(new URL(`${name}.svg`, figures), 'utf8'),
+  )
+  expect(findUnprintable(svgs.join(''))).toBeUndefined()
+})
+
+test('a long title wraps, and an empty one takes no space', async () => {
+  const tops: string[] = []
+  for (const title of ['', 'Short', 'Long '.repeat(25)]) {
+    expect(await simulate('--protocols ./own.mjs --figure titled.svg --title', title)).toBe(0)
+    tops.push(/viewBox="0 (\S+)/.exec(read('titled.svg'))?.[1] ?? '')
+  }
+  expect(tops).toEqual(['0', '-32', '-52'])
+})
+
+const SWEEP =
+  '--protocols push --measure totalBytes --data axes --figure axis.svg --x-label X --y-label Y'
+
+test.each([
+  ['--set cores=20,21,22,24,150', 'X (not to scale)'],
+  ['--set cores=20,21,22,24,150 --x-scale linear', 'X'],
+  ['--set cores=20,150 --x-scale log', 'X (logarithmic)'],
+  ['--set cores=2,20,150', 'X (logarithmic)'],
+  ['--set cores=20,150 --y-scale log', 'Y (logarithmic)'],
+])('with %s, an axis is labelled %s', async (flags, label) => {
+  expect(await simulate(`${SWEEP} ${flags}`)).toBe(0)
+  expect(read('axis.svg')).toContain(`>${label}<`)
+})
+
+test.each([
+  `${SWEEP} --set steps.0.at=0,500 --x-scale log`,
+  `${SWEEP} --set cores=20,150 --y-scale log --y-range 0,10`,
+  '--protocols ./own.mjs --figure axis.svg --y-scale log',
+])('a logarithmic axis that would hide a 0 is refused: %s', async (flags) => {
+  expect(await simulate(flags)).toBe(2)
 })
 
 test.each([
