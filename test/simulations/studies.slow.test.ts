@@ -17,7 +17,7 @@ const Outcome = v.object({
   groups: v.array(
     v.object({
       spreads: v.record(v.string(), Mean),
-      own: v.record(v.string(), v.object({ series: v.array(Mean) })),
+      own: v.optional(v.record(v.string(), v.object({ series: v.array(Mean) })), {}),
     }),
   ),
 })
@@ -59,4 +59,13 @@ test('Cyclon drops all links to dead nodes', () => {
   const links = group?.own['own.deadLinks']?.series.map(({ mean }) => mean) ?? []
   expect([links[30], links.at(-1)]).toEqual([0, 0])
   expect(links[31]).toBeGreaterThan(4000)
+})
+
+test('HyParView owes its reliability after many crashes to its passive view', () => {
+  const flags = ':passive=30,0 --set steps.0.fault.nodes=90% --seeds 1-2 --measure factCoverage'
+  const [repaired, bare] = runStudy('hyparview', flags).map(
+    ({ spreads }) => spreads['factCoverage']?.mean,
+  )
+  expect(repaired).toBeGreaterThan(80)
+  expect(bare).toBeLessThan(50)
 })
