@@ -12,6 +12,7 @@ import {
   isUnfinished,
   UNFINISHED,
 } from '../scenarios/measures/labels.ts'
+import { limitToCommonSpan } from './common-span.ts'
 import { describeRunBound } from './false-alarm-bound.ts'
 import type { SimulationPlan } from './plan.ts'
 import type { VariantResult } from './run-plan.ts'
@@ -36,8 +37,9 @@ const MIN_CLEAR_RATIO = 1.25
  */
 export function describeAnswer(
   { measures, scenario }: SimulationPlan,
-  variants: readonly VariantResult[],
+  wholeRuns: readonly VariantResult[],
 ): string[] {
+  const { results: variants, note } = limitToCommonSpan(wholeRuns)
   const [ours, other] = variants
   if (ours === undefined) return []
   const baseline = other && { name: other.variant.name, summary: other.measured.summary }
@@ -52,7 +54,8 @@ export function describeAnswer(
     ours.measured.summary['deadHostLastMs'] === undefined
       ? []
       : `Time until all knew of a dead host: ${formatResult(results.ours, 'deadHostLastMs')}${formatBaseline(results, 'deadHostLastMs')}.`,
-    measures.includes('falseAlarms') ? describeRunBound(ours.measured.summary) : [],
+    note ?? [],
+    measures.includes('falseAlarms') ? describeRunBound(wholeRuns[0]?.measured.summary ?? {}) : [],
     describeDataLoss(ours.measured.summary) ?? [],
     describeMovedBytes(scenario, ours.measured) ?? [],
     describeStreamingTime([scenario]),

@@ -81,11 +81,14 @@ export async function runBatch(
   getLabel: () => string,
   context: CommandContext,
 ): Promise<string[]> {
-  /** The first message of each kind; bounded by the kinds. */
-  const warnings = new Map<string, string>()
+  /** The message of the earliest run for each kind, and whether others differ; bounded by the kinds. */
+  const warnings = new Map<string, { run: number; message: string; varies: boolean }>()
   const onResult: RunBatch['onResult'] = (run, result) => {
-    for (const { code, message } of result.warnings ?? [])
-      if (!warnings.has(code)) warnings.set(code, message)
+    for (const { code, message } of result.warnings ?? []) {
+      const known = warnings.get(code) ?? { run, message, varies: false }
+      const varies = known.varies || known.message !== message
+      warnings.set(code, { ...(run < known.run ? { run, message } : known), varies })
+    }
     return batch.onResult(run, result)
   }
   await withProgress(context, (progress, signal) =>
@@ -104,8 +107,11 @@ export async function runBatch(
         '(NODE_OPTIONS=--max-old-space-size=MEGABYTES).',
     )
   })
-  warn([...warnings.values()], context)
-  return [...warnings.values()]
+  const messages = [...warnings.values()].map(({ message, varies }) =>
+    varies ? `${message} That is one run; the details differ in others.` : message,
+  )
+  warn(messages, context)
+  return messages
 }
 
 /** Returns the first message of each kind. */

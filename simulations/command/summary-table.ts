@@ -15,6 +15,7 @@ import type { RunScope } from '../scenarios/measures/scope.ts'
 import type { Summary } from '../scenarios/measures/summary.ts'
 import { formatPaddedTable } from '../../src/cli/layout/table.ts'
 import type { Colours } from '../../src/cli/command-context.ts'
+import { limitToCommonSpan } from './common-span.ts'
 import { describeAnswer } from './conclusion.ts'
 import { describeRunConditions } from './conditions.ts'
 import type { SimulateJson } from './outcome.ts'
@@ -57,7 +58,7 @@ export function formatSummary(
     ...formatHeading(plan, `${describeRunConditions(plan)}, ${seconds} simulated seconds`, colours),
     '',
     ...(variants.length > 1 && !allMeasures
-      ? formatByProtocol(keys, variants, colours)
+      ? formatByProtocol(keys, limitToCommonSpan(variants).results, colours)
       : formatByMeasure(keys, variants, colours)),
     ...formatLegend(
       variants.map(({ variant }) => variant),

@@ -33,11 +33,12 @@ export function listUnreachableWarnings(
   const labels = graph.labelComponents()
   const components = new Map(nodes.map(({ name }, index) => [name, labels[index]]))
   for (const { about, missed } of unfinished) {
-    const apart = missed.filter((name) => components.get(name) !== components.get(about))
-    if (apart.length === 0) continue
+    const isApart = (name: string): boolean => components.get(name) !== components.get(about)
+    if (!missed.some(isApart)) continue
+    const apart = [...components.keys()].filter(isApart)
     const message =
       `The graph is not connected: ${formatCount(apart.length, 'node')} (${formatList(apart)}) cannot be reached from the node ${about}. ` +
-      'So no protocol can finish along its edges, and the coverage counts those nodes as missed.'
+      'So no protocol can finish along its edges, and the coverage counts those that run as missed.'
     return [{ code: 'graph.disconnected', message }]
   }
   return isAtDeadEnd ? [CUT_OFF] : []

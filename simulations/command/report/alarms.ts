@@ -1,5 +1,6 @@
 /** Plots false alarms by protocol variant, which shows what each feature contributes. */
 import * as Plot from '@observablehq/plot'
+import { limitToCommonSpan } from '../common-span.ts'
 import type { SimulationPlan } from '../plan.ts'
 import type { VariantResult } from '../run-plan.ts'
 import { palette, type Drawing } from './drawing.ts'
@@ -7,8 +8,9 @@ import { getProtocolStyle } from './protocol-style.ts'
 
 export function plotFalseAlarms(
   { figure }: SimulationPlan,
-  results: readonly VariantResult[],
+  wholeRuns: readonly VariantResult[],
 ): Drawing | undefined {
+  const { results, note = '' } = limitToCommonSpan(wholeRuns)
   const bars = results.map(({ variant, measured }) => {
     const { falseAlarms, falseAlarmsAtHealthy } = measured.recorded.alarms
     return { name: variant.name, all: falseAlarms, healthy: falseAlarmsAtHealthy }
@@ -42,7 +44,7 @@ export function plotFalseAlarms(
       }),
       Plot.ruleX([0], { stroke: palette.muted }),
     ],
-    note: 'Solid: by healthy nodes. Pale: by impaired nodes.',
+    note: `Solid: by healthy nodes. Pale: by impaired nodes. ${note}`.trim(),
   }
   return {
     title: 'False alarms by protocol',

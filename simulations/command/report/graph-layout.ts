@@ -1,9 +1,7 @@
 /** Draws a small graph as it is, for the animation of an update that spreads on it. */
 import { at } from '../../../src/base/assert.ts'
-import type { Millis } from '../../../src/base/machine.ts'
 import { countGridColumns, Graph, type PlannedGraph } from '../../engine/graph.ts'
 import type { Scenario } from '../../engine/scenario.ts'
-import { getExpectedUpdates } from '../../scenarios/measures/announce.ts'
 import type { Spread } from './spread-player.ts'
 
 /** A larger graph is drawn as the tree of who told whom. */
@@ -18,8 +16,6 @@ interface Point {
 export interface GraphDrawing {
   readonly positions: ReadonlyMap<string, Point>
   readonly edges: NonNullable<Spread['edges']>
-  /** Returns the nodes that do not run all the time from then on. */
-  readonly listDownSince: (since: Millis) => ReadonlySet<string>
 }
 
 /** Returns undefined if the scenario has no graph, or a large one. */
@@ -38,44 +34,17 @@ export function drawGraph(scenario: Scenario, seed: number): GraphDrawing | unde
         [at(points, one).x, at(points, one).y, at(points, other).x, at(points, other).y] as const,
     )
   const positions = new Map(nodes.map(({ name }, index) => [name, at(points, index)]))
-  return edges.length > MAX_EDGES
-    ? undefined
-    : { positions, edges, listDownSince: (since) => listDownSince(scenario, since) }
+  return edges.length > MAX_EDGES ? undefined : { positions, edges }
 }
 
-/**
- * Moves the nodes of a spread to their places. It lacks those that were down at some time since the
- * update, unless they got it first.
- */
-export function placeOnGraph(spread: Spread, graph: GraphDrawing, since: Millis): Spread {
-  const { positions, edges } = graph
+/** Moves the nodes of a spread to their places, and adds those that it lacks. */
+export function placeOnGraph(spread: Spread, { positions, edges }: GraphDrawing): Spread {
   const placed = spread.nodes.map((node) => ({ ...node, ...positions.get(node.name) }))
   const shown = new Set(placed.map(({ name }) => name))
-  const down = [...graph.listDownSince(since)]
-    .filter((name) => !shown.has(name))
-    .map((name) => ({
-      name,
-      x: 0,
-      y: 0,
-      ...positions.get(name),
-      time: null,
-      toldBy: null,
-      isDown: true,
-    }))
-  return { ...spread, nodes: [...placed, ...down], edges, rings: [] }
-}
-
-function listDownSince({ nodes, steps }: Scenario, since: Millis): Set<string> {
-  const down = new Set(
-    nodes.flatMap(({ name, startAt }) => ((startAt ?? Infinity) > since ? name : [])),
-  )
-  for (const { at: time, fault } of steps.toSorted((one, other) => one.at - other.at)) {
-    const { kind, nodes: names = [] } = getExpectedUpdates(fault) ?? {}
-    for (const name of names)
-      if (kind === 'fall' || kind === 'departure') down.add(name)
-      else if (kind === 'arrival' && time < since) down.delete(name)
-  }
-  return down
+  const others = [...positions]
+    .filter(([name]) => !shown.has(name))
+    .map(([name, position]) => ({ name, ...position, time: null, toldBy: null }))
+  return { ...spread, nodes: [...placed, ...others], edges, rings: [] }
 }
 
 /** The coordinates are from -1 to 1. A graph without a shape of its own lies on a circle. */

@@ -49,6 +49,7 @@ export function renderReportHtml(
   .film + .plot .panels svg { max-width: 460px; margin: 0 auto }
   .film input { flex: 1 1 80px; min-width: 0; accent-color: var(--accent) }
   .film button { min-width: 72px }
+  @media (max-width: 680px), (pointer: coarse) { .film :is(button, select, input) { min-height: 44px } }
   .film [data-step] { min-width: 44px }
   .film :is(button, select) { font: inherit; color: var(--ink); background: var(--field);
     border: 1px solid var(--line); border-radius: 8px; padding: 4px 12px; max-width: 100% }

@@ -15,6 +15,7 @@ import {
   formatMeasure,
   isUnfinished,
 } from '../../scenarios/measures/labels.ts'
+import { limitToCommonSpan, type CommonSpan } from '../common-span.ts'
 import { describeAnswer, describeDataLoss } from '../conclusion.ts'
 import { listChangedSettings } from '../../engine/scenario.ts'
 import { describeRunConditions } from '../conditions.ts'
@@ -53,7 +54,7 @@ export function renderReport(
   }
   return renderReportHtml(head, [
     renderViolations(outcome),
-    renderComparison(results, conditions),
+    renderComparison(limitToCommonSpan(results), conditions),
     renderReplay(plan, results),
     ring === undefined ? '' : renderCard('Results', renderMeasureTable(results, plan.measures)),
     renderInputs(plan.inputs),
@@ -126,7 +127,7 @@ function renderMeasureTable(results: readonly VariantResult[], keys: readonly st
   return `<table>${rows.join('')}</table>`
 }
 
-function renderComparison(results: readonly VariantResult[], conditions: string): string {
+function renderComparison({ results, note }: CommonSpan, conditions: string): string {
   if (results.length < 2) return ''
   const own = collectOwnMeasures(results.map(({ variant }) => variant))
   const columns = [
@@ -151,7 +152,8 @@ function renderComparison(results: readonly VariantResult[], conditions: string)
   const table = `<table><tr><th></th>${head}</tr>${rows.join('')}</table>`
   return renderCard(
     'Comparison with other protocols',
-    `${renderConditions(conditions)}<div class="wide stacked" tabindex="0">${table}</div>`,
+    `${renderConditions(conditions)}<div class="wide stacked" tabindex="0">${table}</div>` +
+      (note === undefined ? '' : `<p class="soft">${escapeXml(note)}</p>`),
   )
 }
 

@@ -22,7 +22,11 @@ export function findUnprintable(svg: string): string | undefined {
   const text = svg.replaceAll(/<(title|desc|style)>.*?<\/\1>|<[^>]*>|\n/gs, '')
   const faces = Object.values(FONT_FILES).map((file) => create(readFont(file)))
   return Iterator.from(text).find((character) =>
-    faces.some((face) => !face.hasGlyphForCodePoint(character.codePointAt(0) ?? 0)),
+    faces.some(
+      (face) =>
+        !('hasGlyphForCodePoint' in face) ||
+        !face.hasGlyphForCodePoint(character.codePointAt(0) ?? 0),
+    ),
   )
 }
 

@@ -23,7 +23,7 @@ export function renderReplay(
   const ring = results[0]?.measured.recorded.ring
   if (ring !== undefined) return renderRingReplay(ring, scenario)
   return (
-    renderAnimationSection(nodes, results, drawGraph(scenario, seed)) ||
+    renderAnimationSection(scenario, results, drawGraph(scenario, seed)) ||
     explain('The protocol has spread no update, crash or join in this run.')
   )
 }

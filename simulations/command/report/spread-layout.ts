@@ -47,7 +47,7 @@ export function layOutSpread(title: string, colour: string, propagation: Propaga
       ...position,
       time,
       toldBy,
-      ...(depth === 0 && time === null && { isDown: true }),
+      ...(depth === 0 && time === null && { downAt: 0 }),
     }
   })
   return { title, colour, nodes, rings: Array.from({ length: rings }, (_, i) => radiusOf(i + 1)) }

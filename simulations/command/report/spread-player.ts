@@ -14,8 +14,8 @@ export interface SpreadNode {
   readonly time: number | null
   /** The index of the node that told it, if one did. */
   readonly toldBy: number | null
-  /** Whether it has stopped, and so does not count. */
-  readonly isDown?: boolean
+  /** The milliseconds until it stopped, and so no longer counts; 0 if it did not run at first. */
+  readonly downAt?: number
 }
 
 /** The spread of one update under one protocol. */
@@ -123,7 +123,12 @@ export function listFrameTimes(spreads: readonly Spread[]): number[] {
     const latestFirst = nodes.flatMap(({ time }) => time ?? []).sort((a, b) => b - a)
     return latestFirst.filter((_, i) => i % Math.ceil(latestFirst.length / steps) === 0)
   })
-  const end = Math.max(0, ...times)
+  // The measures leave out a node that stops before it knows, so the replay lasts until then.
+  const stops = spreads.flatMap(({ nodes }) =>
+    nodes.flatMap(({ time, downAt }) => (time === null ? (downAt ?? []) : [])),
+  )
+  const end = Math.max(0, ...times, ...stops)
+  times.push(end)
   for (let step = 0; step < steps; step++) times.push((end * step) / steps)
   return [...new Set(times)].sort((a, b) => a - b)
 }
@@ -142,7 +147,9 @@ export function renderSpreads(
   const panelHeight = 372
   const clockHeight = 30
   const width = panelWidth * columns
-  const height = clockHeight + panelHeight * Math.ceil(spreads.length / columns) + 24
+  const hasCrosses = spreads.some(({ nodes }) => nodes.some(({ downAt }) => downAt !== undefined))
+  const legendTop = clockHeight + panelHeight * Math.ceil(spreads.length / columns)
+  const height = legendTop + (hasCrosses ? 44 : 24)
   const panels = spreads.map((spread, i) => {
     const x = panelWidth * ((i % columns) + 0.5)
     const y = clockHeight + panelHeight * Math.floor(i / columns)
@@ -166,10 +173,14 @@ export function renderSpreads(
     ),
   )
   const legend =
-    `<g transform="translate(${width / 2 - 150} ${height - 12})" text-anchor="start" font-size="13">` +
+    `<g transform="translate(${width / 2 - 150} ${legendTop + 12})" text-anchor="start" font-size="13">` +
     '<circle cx="4" r="4"/><text x="14" y="4">knows</text>' +
     '<circle cx="78" r="4" fill="none" stroke="currentColor"/><text x="88" y="4">does not</text>' +
-    '<path d="M162 0h18" stroke="currentColor"/><text x="186" y="4">who told whom</text></g>'
+    '<path d="M162 0h18" stroke="currentColor"/><text x="186" y="4">who told whom</text>' +
+    (hasCrosses
+      ? '<path d="M0 16l8 8m-8 0l8-8" stroke="currentColor"/><text x="14" y="24">is down, or has been since</text>'
+      : '') +
+    '</g>'
   return (
     `<svg xmlns="http://www.w3.org/2000/svg" role="img" aria-label="Who told whom, as a tree for each protocol" ` +
     `width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" fill="currentColor" ` +
@@ -188,22 +199,20 @@ function renderTree({ colour, nodes, rings, edges = [] }: Spread, timed: TimedRe
       `<path d="M${ends.map((end) => (end * radius).toFixed(1)).join(' ')}" stroke-opacity=".25"/>`,
   )
   const informed: string[] = []
-  for (const [i, { name, time, toldBy, isDown }] of nodes.entries()) {
+  for (const [i, { name, time, toldBy, downAt = Infinity }] of nodes.entries()) {
     const [x, y] = points[i] ?? []
     const tooltip = `<title>${toXmlText(name)}${time === null ? '' : `, ${formatClock(time)}`}</title>`
     const dot = `<circle cx="${x}" cy="${y}" r="${size}"`
     const arm = i === 0 ? 6 : Number(size)
     const cross = `<path d="M${x} ${y}m-${arm}-${arm}l${2 * arm} ${2 * arm}m-${2 * arm} 0l${2 * arm}-${2 * arm}" stroke-width="${arm / 2}" class="down">${tooltip}</path>`
-    waiting.push(
-      isDown === true
-        ? cross
-        : time === null
-          ? `${dot} pointer-events="all">${tooltip}</circle>`
-          : `${dot}/>`,
-    )
+    const ring = time === null ? `${dot} pointer-events="all">${tooltip}</circle>` : `${dot}/>`
+    if (downAt === Infinity) waiting.push(ring)
+    else if (downAt === 0) waiting.push(cross)
+    else waiting.push(timed(ring, 0, downAt), timed(cross, downAt, Infinity))
     if (time === null) continue
     const line = toldBy === null ? '' : `<path d="M${points[toldBy]?.join(' ')} ${x} ${y}"/>`
-    informed.push(timed(`${line}${dot} class="knows">${tooltip}</circle>`, time, Infinity))
+    informed.push(timed(`${line}${dot} class="knows">${tooltip}</circle>`, time, downAt))
+    if (downAt < Infinity) informed.push(timed(line, downAt, Infinity))
   }
   return (
     `<g fill="none" stroke="currentColor"><g stroke-opacity=".1">${hops.join('')}</g>` +
@@ -213,10 +222,11 @@ function renderTree({ colour, nodes, rings, edges = [] }: Spread, timed: TimedRe
 }
 
 function describeSpread({ nodes }: Spread, now: number): string {
-  const alive = nodes.filter(({ isDown }) => isDown !== true)
+  const alive = nodes.filter(({ downAt = Infinity }) => downAt > now)
   const times = alive.map(({ time }) => time ?? Infinity)
   const count = times.filter((time) => time <= now).length
-  const completion = count === alive.length ? ` after ${formatClock(Math.max(...times))}` : ''
+  const completion =
+    count > 0 && count === alive.length ? ` after ${formatClock(Math.max(...times))}` : ''
   return `${count} of ${alive.length} know${completion}`
 }
 

@@ -76,7 +76,9 @@ function describeRanking({ unbeaten, compared, hasUnfinished }: Ranking): string
   const names = formatList(unbeaten, 'or')
   if (compared === 1) return `only ${names} finishes every run`
   const among = hasUnfinished ? ' among those that finish every run' : ''
-  return `${unbeaten.length === compared ? 'no protocol clearly' : names} leads${among}`
+  if (unbeaten.length === 1) return `${names} leads${among}`
+  const best = unbeaten.length === compared ? '' : `, but none beats ${names}`
+  return `no protocol clearly leads${among}${best}`
 }
 
 /** For example `10 nodes, 30 nodes and 100 nodes`. */

@@ -146,13 +146,41 @@ export function describeSweepAnswer(
   const measures = selectMeasures(plan, sweep, groups)
   const [measure] = measures
   if (measure === undefined || runs < planned) return []
+  const coverages = measures.filter(
+    (name) =>
+      name !== measure &&
+      measures.some(
+        (each) =>
+          getMeasure(each).coverage === name && groups.some((group) => hasMissedNodes(group, each)),
+      ),
+  )
   const withRing = plan.scenario.ring === undefined ? [] : sweep.combinations
   return [
     describeRange(measure, groups),
+    ...coverages.map((name) => describeRange(name, groups)),
     ...(measures.indexOf('deadHostLastMs') > 0 ? [describeRange('deadHostLastMs', groups)] : []),
     ...(measures.includes('falseAlarms') ? describeSweepBound(groups) : []),
+    ...describeUnequalRuns(measures, groups),
     ...describeStreamingTime(withRing.map((each) => sweep.buildPlan(each, plan.seed).scenario)),
     ...listTradeOffs(sweep, groups),
+  ]
+}
+
+/** A sweep keeps no times of verdicts, so it gives the lengths of the runs that they count. */
+function describeUnequalRuns(measures: readonly string[], groups: readonly RunGroup[]): string[] {
+  const isCounted = measures.some(
+    (name) => getMeasure(name).mistakes !== undefined && isEverNonZero(name, groups),
+  )
+  const combinations = Map.groupBy(groups, ({ varied }) => JSON.stringify(varied))
+  const areUnequal = combinations
+    .values()
+    .some(
+      (rivals) =>
+        new Set(rivals.flatMap(({ spreads }) => spreads['simulatedMs']?.mean ?? [])).size > 1,
+    )
+  if (!isCounted || !areUnequal) return []
+  return [
+    `${describeRange('simulatedMs', groups)} Longer runs have more time for false alarms: --duration makes them equal.`,
   ]
 }
 

@@ -17,7 +17,14 @@ export interface Alarms {
   refutations: number
 }
 
+/** The counts of down verdicts at the end of one second of a run. */
+export interface AlarmSample extends Omit<Alarms, 'suspicions' | 'refutations'> {
+  readonly at: Millis
+}
+
 export class FalseAlarmCounter {
+  /** For each second that had such a verdict; bounded by the length of the run. */
+  readonly history: AlarmSample[] = []
   readonly counts: Alarms = {
     falseAlarms: 0,
     falseAlarmsAtHealthy: 0,
@@ -33,11 +40,13 @@ export class FalseAlarmCounter {
 
   /** Records that `by` declared the running member `about` down. */
   recordDown(by: string, about: string, now: Millis): void {
-    if (!this.reachability.canReach(by, about, now)) {
-      this.counts.impairedMarkedDown++
-      return
-    }
-    this.counts.falseAlarms++
-    if (!this.reachability.wasImpaired(by, now)) this.counts.falseAlarmsAtHealthy++
+    const { counts, history, reachability } = this
+    if (reachability.canReach(by, about, now)) {
+      counts.falseAlarms++
+      if (!reachability.wasImpaired(by, now)) counts.falseAlarmsAtHealthy++
+    } else counts.impairedMarkedDown++
+    const at = 1000 * Math.ceil(now / 1000)
+    if (history.at(-1)?.at === at) history.pop()
+    history.push({ ...counts, at })
   }
 }

@@ -1,6 +1,6 @@
 /** Averages the fraction of nodes that have a metadata update, over time and over many runs. */
 import type { Millis } from '../../../src/base/machine.ts'
-import { exp, ln } from '../../../src/base/math.ts'
+import { ln } from '../../../src/base/math.ts'
 import { toMeanInterval } from './interval.ts'
 
 /** A point of the curve. */
@@ -16,9 +16,12 @@ export interface InformedSample {
   readonly margin?: number
 }
 
-/** Times are rounded up to a geometric series, which bounds the memory for any number of runs. */
+/**
+ * Times share the bins of a geometric series, which bounds the memory for any number of runs. The
+ * curve steps at the last time of each bin.
+ */
 const FIRST_BIN_MS: Millis = 0.1
-const BIN_RATIO = 1.1
+const BIN_RATIO = 1.02
 
 export class InformedCurve {
   private updates = 0
@@ -26,6 +29,8 @@ export class InformedCurve {
   private readonly gains: number[] = []
   /** Likewise for the squares of the fractions. */
   private readonly squareGains: number[] = []
+  /** The last time in each bin; bounded likewise. */
+  private readonly times: Millis[] = []
   private lastFraction = 0
   private lastSource: string | undefined
 
@@ -42,10 +47,12 @@ export class InformedCurve {
       this.lastFraction = 0
     }
     const bin = ms <= FIRST_BIN_MS ? 0 : Math.ceil(ln(ms / FIRST_BIN_MS) / ln(BIN_RATIO))
+    this.times[bin] = Math.max(this.times[bin] ?? FIRST_BIN_MS, ms)
     this.gains[bin] = (this.gains[bin] ?? 0) + fraction - this.lastFraction
     this.squareGains[bin] =
       (this.squareGains[bin] ?? 0) + fraction * fraction - this.lastFraction * this.lastFraction
     this.lastFraction = fraction
+    if (fraction === 0) this.lastSource = undefined
   }
 
   /** The times at which the mean fraction rises. Empty if there was no update. */
@@ -58,7 +65,7 @@ export class InformedCurve {
       if (!(gain > 0)) continue
       sum += gain
       squares += this.squareGains[bin] ?? 0
-      const ms = Number((FIRST_BIN_MS * exp(bin * ln(BIN_RATIO))).toPrecision(3))
+      const ms = this.times[bin] ?? 0
       // Twelve digits remove only the error of the sums.
       const fraction = Number((sum / count).toFixed(12))
       const distances = Math.max(0, Number((squares - (sum * sum) / count).toFixed(12)))

@@ -43,9 +43,14 @@ const COMPARISON_COLUMNS: readonly MeasureName[] = [
   'steadyBytesPerSecond',
 ]
 
-/** Returns the measures that have a non-zero value in at least one run. */
+/** Returns the measures that have a non-zero value in some run, and the coverage of unfinished ones. */
 export function selectComparisonColumns(summaries: readonly Summary[]): string[] {
-  return COMPARISON_COLUMNS.filter((key) => summaries.some((summary) => (summary[key] ?? 0) !== 0))
+  const columns = COMPARISON_COLUMNS.flatMap((key) => {
+    if (summaries.some((summary) => isUnfinished(summary, key)))
+      return [key, getMeasure(key).coverage ?? key]
+    return summaries.some((summary) => (summary[key] ?? 0) !== 0) ? key : []
+  })
+  return [...new Set(columns)]
 }
 
 const HOUR_MS = 3_600_000

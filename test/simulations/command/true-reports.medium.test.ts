@@ -3,6 +3,15 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from '@jest/globals'
+import * as v from 'valibot'
+import { limitToCommonSpan } from '../../../simulations/command/common-span.ts'
+import { listFrameTimes, renderSpreads } from '../../../simulations/command/report/spread-player.ts'
+import type { VariantResult } from '../../../simulations/command/run-plan.ts'
+import { DEFAULT_VARIANT } from '../../../simulations/protocols/configurations.ts'
+import { createNodes, createScenario } from '../../../simulations/scenarios/built-in/cluster.ts'
+import { InformedCurve } from '../../../simulations/scenarios/measures/informed.ts'
+import { selectComparisonColumns } from '../../../simulations/scenarios/measures/labels.ts'
+import { MeasuredRun } from '../../../simulations/scenarios/measures/measured.ts'
 import { createParameterAxis } from '../../../simulations/command/report/parameter-axis.ts'
 import { createPlotInput } from '../../../simulations/command/report/sweep-points.ts'
 import { formatViolationCount } from '../../../simulations/command/summary-table.ts'
@@ -29,10 +38,10 @@ steps: [{ at: 1 s, fault: { kind: publish, node: a, key: k, value: v } }]`,
 const INPUT = /edges\.txt\D+5\D+3\D+2\b/
 const ISLAND = 'away and far'
 
-async function simulate(flags: string) {
+async function simulate(flags: string, file = 'island.yaml') {
   const context = new FakeContext()
   context.cwd = folder
-  await runCli(['simulate', 'island.yaml', ...flags.split(' ')], context)
+  await runCli(['simulate', file, ...flags.split(' ')], context)
   return { out: context.out.text, err: context.err.text }
 }
 
@@ -50,6 +59,95 @@ test.each(['--compare none', '--protocols push'])(
     expect(read('island.html')).toContain(ISLAND)
   },
 )
+
+const CRASH = `graph: { kind: edges, file: edges.txt }
+settled: true
+recoveryPhase: 2 s
+steps:
+  - { at: 1 s, fault: { kind: publish, node: a, key: k, value: v } }
+  - { at: 2.7 s, fault: { kind: crash, nodes: [b, far] } }`
+
+test('a replay draws a node as down from its crash on, whether or not it has the update', async () => {
+  writeFileSync(join(folder, 'crash.yaml'), CRASH)
+  await simulate('--protocols push,push-pull --seed 1 --report crash.html', 'crash.yaml')
+  const [, json = ''] =
+    /<script type="application\/json">(.*?)<\/script>/s.exec(read('crash.html')) ?? []
+  const nodes = v.array(
+    v.object({
+      name: v.string(),
+      x: v.number(),
+      y: v.number(),
+      time: v.nullable(v.number()),
+      toldBy: v.nullable(v.number()),
+      downAt: v.exactOptional(v.number()),
+    }),
+  )
+  const spread = v.object({
+    title: v.string(),
+    colour: v.string(),
+    rings: v.array(v.number()),
+    nodes,
+  })
+  const [spreads = []] = v.parse(v.array(v.array(spread)), JSON.parse(json))
+  const countCrosses = (now: number): number | undefined =>
+    renderSpreads(spreads, [now], 2, (markup, from, until) =>
+      from <= now && now < until ? markup : '',
+    ).split('class="down"').length - 1
+  expect([0, 1699, 1700].map(countCrosses)).toEqual([0, 0, 4])
+  expect(listFrameTimes(spreads).at(-1)).toBe(1700)
+  expect(
+    decodeURIComponent(/href="data:text\/csv[^,]*,([^"]*)/.exec(read('crash.html'))?.[1] ?? ''),
+  ).toContain('push,fact,a,far,,,1700')
+  expect(read('crash.html')).toContain(ISLAND)
+})
+
+test('the heading of a sweep that did not finish has the coverage', async () => {
+  await simulate('--protocols push --seed 1 --report island.html')
+  expect(/<header.*?<\/header>/s.exec(read('island.html'))?.[0]).toContain('50 %')
+})
+
+test('a comparison keeps a time that no protocol reached, beside its coverage', () => {
+  expect(selectComparisonColumns([{ factLastMs: null, factCoverage: 50 }])).toEqual([
+    'factLastMs',
+    'factCoverage',
+  ])
+})
+
+test('false alarms are compared within the shortest run', () => {
+  const measure = (duration: number) => {
+    const links = [{ link: { loss: 0.8 } }]
+    const plan = {
+      nodes: createNodes(4),
+      settled: true,
+      steps: [],
+      faultPhase: 0,
+      recoveryPhase: 0,
+    }
+    const run = new MeasuredRun({ ...createScenario('loss', plan), links, duration }, 1, {
+      checked: false,
+    })
+    while (run.step(Infinity)) continue
+    return { variant: DEFAULT_VARIANT, measured: { ...run.measured, transcript: [] } }
+  }
+  const countVerdicts = ({ measured: { summary } }: VariantResult) => [
+    summary['falseAlarms'],
+    summary['troubledCalledDown'],
+  ]
+  const short = measure(30_000)
+  const long = measure(120_000)
+  expect(countVerdicts(long)).not.toEqual(countVerdicts(short))
+  expect(limitToCommonSpan([long, short]).results.map(countVerdicts)).toEqual(
+    [short, short].map(countVerdicts),
+  )
+  expect(limitToCommonSpan([long, long]).note).toBeUndefined()
+})
+
+test('the curve of a sweep steps when its runs did', () => {
+  const curve = new InformedCurve()
+  const times = [200.4, 400.7, 1401, 5000.2, 5200.3]
+  for (const [i, ms] of times.entries()) curve.add('run', { ms, fraction: (i + 1) / 5 })
+  expect(curve.getSamples().map(({ ms }) => ms)).toEqual(times)
+})
 
 test('push gets no overtime for an island', async () => {
   const { out } = await simulate('--protocols push --seed 1 --json')
