@@ -44,6 +44,10 @@ export function* readLines(text: string): Generator<Line> {
 
 /** Returns the cells without their quotes and padding; undefined if a quote is not closed. */
 export function splitCells(text: string, separator: Separator): string[] | undefined {
+  if (!text.includes('"'))
+    return separator === 'whitespace'
+      ? text.trim().split(/\s+/)
+      : text.split(CHARACTERS[separator]).map((cell) => cell.trim())
   // The library takes a quote for the start of a cell only directly after a delimiter.
   const unpadded =
     separator === 'whitespace'
