@@ -82,7 +82,7 @@
         ...position,
         time,
         toldBy,
-        ...depth === 0 && time === null && { isDown: true }
+        ...depth === 0 && time === null && { downAt: 0 }
       };
     });
     return { title, colour, nodes, rings: Array.from({ length: rings }, (_, i) => radiusOf(i + 1)) };
@@ -159,7 +159,11 @@
       const latestFirst = nodes.flatMap(({ time }) => time ?? []).sort((a, b) => b - a);
       return latestFirst.filter((_, i) => i % Math.ceil(latestFirst.length / steps) === 0);
     });
-    const end = Math.max(0, ...times);
+    const stops = spreads.flatMap(
+      ({ nodes }) => nodes.flatMap(({ time, downAt }) => time === null ? downAt ?? [] : [])
+    );
+    const end = Math.max(0, ...times, ...stops);
+    times.push(end);
     for (let step = 0; step < steps; step++) times.push(end * step / steps);
     return [...new Set(times)].sort((a, b) => a - b);
   }
@@ -168,7 +172,9 @@
     const panelHeight = 372;
     const clockHeight = 30;
     const width = panelWidth * columns;
-    const height = clockHeight + panelHeight * Math.ceil(spreads.length / columns) + 24;
+    const hasCrosses = spreads.some(({ nodes }) => nodes.some(({ downAt }) => downAt !== void 0));
+    const legendTop = clockHeight + panelHeight * Math.ceil(spreads.length / columns);
+    const height = legendTop + (hasCrosses ? 44 : 24);
     const panels = spreads.map((spread, i) => {
       const x = panelWidth * (i % columns + 0.5);
       const y = clockHeight + panelHeight * Math.floor(i / columns);
@@ -188,7 +194,7 @@
         times[frame + 1] ?? Infinity
       )
     );
-    const legend = `<g transform="translate(${width / 2 - 150} ${height - 12})" text-anchor="start" font-size="13"><circle cx="4" r="4"/><text x="14" y="4">knows</text><circle cx="78" r="4" fill="none" stroke="currentColor"/><text x="88" y="4">does not</text><path d="M162 0h18" stroke="currentColor"/><text x="186" y="4">who told whom</text></g>`;
+    const legend = `<g transform="translate(${width / 2 - 150} ${legendTop + 12})" text-anchor="start" font-size="13"><circle cx="4" r="4"/><text x="14" y="4">knows</text><circle cx="78" r="4" fill="none" stroke="currentColor"/><text x="88" y="4">does not</text><path d="M162 0h18" stroke="currentColor"/><text x="186" y="4">who told whom</text>` + (hasCrosses ? '<path d="M0 16l8 8m-8 0l8-8" stroke="currentColor"/><text x="14" y="24">is down, or has been since</text>' : "") + "</g>";
     return `<svg xmlns="http://www.w3.org/2000/svg" role="img" aria-label="Who told whom, as a tree for each protocol" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" fill="currentColor" font-family="Inter, system-ui, sans-serif" font-size="14" text-anchor="middle">${clock.join("")}${panels.join("")}${legend}</svg>`;
   }
   function renderTree({ colour, nodes, rings, edges = [] }, timed) {
@@ -200,26 +206,28 @@
       (ends) => `<path d="M${ends.map((end) => (end * radius).toFixed(1)).join(" ")}" stroke-opacity=".25"/>`
     );
     const informed = [];
-    for (const [i, { name, time, toldBy, isDown }] of nodes.entries()) {
+    for (const [i, { name, time, toldBy, downAt = Infinity }] of nodes.entries()) {
       const [x, y] = points[i] ?? [];
       const tooltip = `<title>${toXmlText(name)}${time === null ? "" : `, ${formatClock(time)}`}</title>`;
       const dot = `<circle cx="${x}" cy="${y}" r="${size}"`;
       const arm = i === 0 ? 6 : Number(size);
       const cross = `<path d="M${x} ${y}m-${arm}-${arm}l${2 * arm} ${2 * arm}m-${2 * arm} 0l${2 * arm}-${2 * arm}" stroke-width="${arm / 2}" class="down">${tooltip}</path>`;
-      waiting.push(
-        isDown === true ? cross : time === null ? `${dot} pointer-events="all">${tooltip}</circle>` : `${dot}/>`
-      );
+      const ring = time === null ? `${dot} pointer-events="all">${tooltip}</circle>` : `${dot}/>`;
+      if (downAt === Infinity) waiting.push(ring);
+      else if (downAt === 0) waiting.push(cross);
+      else waiting.push(timed(ring, 0, downAt), timed(cross, downAt, Infinity));
       if (time === null) continue;
       const line = toldBy === null ? "" : `<path d="M${points[toldBy]?.join(" ")} ${x} ${y}"/>`;
-      informed.push(timed(`${line}${dot} class="knows">${tooltip}</circle>`, time, Infinity));
+      informed.push(timed(`${line}${dot} class="knows">${tooltip}</circle>`, time, downAt));
+      if (downAt < Infinity) informed.push(timed(line, downAt, Infinity));
     }
     return `<g fill="none" stroke="currentColor"><g stroke-opacity=".1">${hops.join("")}</g><g stroke-opacity=".5">${waiting.join("")}</g></g><g fill="${colour}" stroke="${colour}">${informed.join("")}</g>`;
   }
   function describeSpread({ nodes }, now) {
-    const alive = nodes.filter(({ isDown }) => isDown !== true);
+    const alive = nodes.filter(({ downAt = Infinity }) => downAt > now);
     const times = alive.map(({ time }) => time ?? Infinity);
     const count = times.filter((time) => time <= now).length;
-    const completion = count === alive.length ? ` after ${formatClock(Math.max(...times))}` : "";
+    const completion = count > 0 && count === alive.length ? ` after ${formatClock(Math.max(...times))}` : "";
     return `${count} of ${alive.length} know${completion}`;
   }
   function formatClock(ms) {
@@ -2600,6 +2608,45 @@
     return /^~\/[\w./-]*$/.test(word) ? word : shellQuote(word);
   }
 
+  // src/base/quantity.ts
+  var QUANTITY_PATTERN = /^(-?\d+(?:\.\d+)?) ?([a-z%/]*)$/i;
+  var SIZE_UNIT_PATTERN = /^(?:([kmgtp])(i?))?b?(\/s)?$/i;
+  var SIZE_PREFIXES = ["", "k", "m", "g", "t", "p"];
+  var NAMED_UNITS = /* @__PURE__ */ new Map([
+    ["ms", { dimension: "time", size: 1 }],
+    ["s", { dimension: "time", size: 1e3 }],
+    ["min", { dimension: "time", size: 6e4 }],
+    ["h", { dimension: "time", size: 36e5 }],
+    ["d", { dimension: "time", size: 864e5 }],
+    ["days", { dimension: "time", size: 864e5 }],
+    ["bytes", { dimension: "size", size: 1 }],
+    ["%", { dimension: "ratio", size: 1 }],
+    ["fraction", { dimension: "ratio", size: 100 }]
+  ]);
+  function parseQuantity(text2, unit) {
+    const [, amount, written] = QUANTITY_PATTERN.exec(text2.trim()) ?? [];
+    if (amount === void 0 || written === void 0) return void 0;
+    if (written === "") return Number(amount);
+    const from = findUnit(written);
+    const to = findUnit(unit);
+    if (from === void 0 || to === void 0) return void 0;
+    if (from.dimension !== to.dimension && (from.dimension !== "size" || to.dimension !== "rate"))
+      return void 0;
+    const value = Number(amount) * from.size / to.size;
+    return Number.isInteger(value) ? value : Number(value.toPrecision(15));
+  }
+  function convertDuration(text2, unit) {
+    const isDuration = NAMED_UNITS.get(unit)?.dimension === "time" && Number.isNaN(Number(text2));
+    return isDuration ? parseQuantity(text2, unit) : void 0;
+  }
+  function findUnit(name) {
+    const [match, prefix = "", binary, perSecond] = SIZE_UNIT_PATTERN.exec(name) ?? [];
+    if (!match) return NAMED_UNITS.get(name);
+    const factors = SIZE_PREFIXES.slice(0, SIZE_PREFIXES.indexOf(prefix.toLowerCase()));
+    const size = factors.reduce((product) => product * (binary ? 1024 : 1e3), 1);
+    return { dimension: perSecond === void 0 ? "size" : "rate", size };
+  }
+
   // src/base/settings.ts
   function resolveSettings(declarations, input) {
     const problems = Object.keys(input).filter((name) => !Object.hasOwn(declarations, name)).map((name) => unknownSettingProblem(declarations, name));
@@ -2646,7 +2693,8 @@
     }
   }
   function parseNumber(setting, input) {
-    const value = typeof input === "string" && input.trim() !== "" ? Number(input) : input;
+    const isText = typeof input === "string" && input.trim() !== "";
+    const value = isText ? convertDuration(input, setting.unit) ?? Number(input) : input;
     if (typeof value !== "number" || !Number.isFinite(value)) return rejectValue(setting, input);
     if (setting.fraction !== true && !Number.isInteger(value))
       return rejectValue(setting, input, ", as an integer");

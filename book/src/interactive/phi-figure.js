@@ -392,6 +392,45 @@
     return /^~\/[\w./-]*$/.test(word) ? word : shellQuote(word);
   }
 
+  // src/base/quantity.ts
+  var QUANTITY_PATTERN = /^(-?\d+(?:\.\d+)?) ?([a-z%/]*)$/i;
+  var SIZE_UNIT_PATTERN = /^(?:([kmgtp])(i?))?b?(\/s)?$/i;
+  var SIZE_PREFIXES = ["", "k", "m", "g", "t", "p"];
+  var NAMED_UNITS = /* @__PURE__ */ new Map([
+    ["ms", { dimension: "time", size: 1 }],
+    ["s", { dimension: "time", size: 1e3 }],
+    ["min", { dimension: "time", size: 6e4 }],
+    ["h", { dimension: "time", size: 36e5 }],
+    ["d", { dimension: "time", size: 864e5 }],
+    ["days", { dimension: "time", size: 864e5 }],
+    ["bytes", { dimension: "size", size: 1 }],
+    ["%", { dimension: "ratio", size: 1 }],
+    ["fraction", { dimension: "ratio", size: 100 }]
+  ]);
+  function parseQuantity(text, unit) {
+    const [, amount, written] = QUANTITY_PATTERN.exec(text.trim()) ?? [];
+    if (amount === void 0 || written === void 0) return void 0;
+    if (written === "") return Number(amount);
+    const from = findUnit(written);
+    const to = findUnit(unit);
+    if (from === void 0 || to === void 0) return void 0;
+    if (from.dimension !== to.dimension && (from.dimension !== "size" || to.dimension !== "rate"))
+      return void 0;
+    const value = Number(amount) * from.size / to.size;
+    return Number.isInteger(value) ? value : Number(value.toPrecision(15));
+  }
+  function convertDuration(text, unit) {
+    const isDuration = NAMED_UNITS.get(unit)?.dimension === "time" && Number.isNaN(Number(text));
+    return isDuration ? parseQuantity(text, unit) : void 0;
+  }
+  function findUnit(name) {
+    const [match, prefix = "", binary, perSecond] = SIZE_UNIT_PATTERN.exec(name) ?? [];
+    if (!match) return NAMED_UNITS.get(name);
+    const factors = SIZE_PREFIXES.slice(0, SIZE_PREFIXES.indexOf(prefix.toLowerCase()));
+    const size = factors.reduce((product) => product * (binary ? 1024 : 1e3), 1);
+    return { dimension: perSecond === void 0 ? "size" : "rate", size };
+  }
+
   // src/base/settings.ts
   function resolveSettings(declarations, input) {
     const problems = Object.keys(input).filter((name) => !Object.hasOwn(declarations, name)).map((name) => unknownSettingProblem(declarations, name));
@@ -438,7 +477,8 @@
     }
   }
   function parseNumber(setting, input) {
-    const value = typeof input === "string" && input.trim() !== "" ? Number(input) : input;
+    const isText = typeof input === "string" && input.trim() !== "";
+    const value = isText ? convertDuration(input, setting.unit) ?? Number(input) : input;
     if (typeof value !== "number" || !Number.isFinite(value)) return rejectValue(setting, input);
     if (setting.fraction !== true && !Number.isInteger(value))
       return rejectValue(setting, input, ", as an integer");
