@@ -4,7 +4,7 @@ import { getOrCompute } from '../../../src/base/cache.ts'
 import type { Edge } from '../../engine/graph.ts'
 import { chooseReading, type EdgeFormat } from './edge-readings.ts'
 import { ACCEPTED_FORM, findTitledColumns, isId, readRows, toPattern } from './edge-rows.ts'
-import type { IsNode, Row } from './edge-rows.ts'
+import type { IsNode, EdgeRow } from './edge-rows.ts'
 import { NUMBER, refuseLine, type Line } from './lines.ts'
 import { StrayLines } from './stray-lines.ts'
 
@@ -91,7 +91,7 @@ function refuseOtherFormats(text: string): void {
 
 /** Whether the first edge joins two words that no other edge has, and that are like no other name. */
 function mayBeHeader(
-  { cells, dictionary }: Row,
+  { cells, dictionary }: EdgeRow,
   ids: readonly string[],
   edges: readonly Edge[],
   isNode: IsNode,

@@ -4,7 +4,7 @@
  */
 import { at } from '../../../src/base/assert.ts'
 import { ACCEPTED_FORM, findHeader, findTitledColumns, isId, readRows } from './edge-rows.ts'
-import type { IsNode, Row } from './edge-rows.ts'
+import type { IsNode, EdgeRow } from './edge-rows.ts'
 import { NUMBER, refuseLine, SEPARATORS, shorten, type Separator } from './lines.ts'
 
 /** What a scenario says about its file. */
@@ -18,9 +18,9 @@ type Pair = readonly [number, number]
 
 export interface Reading {
   readonly separator: Separator
-  readonly header: Row | undefined
+  readonly header: EdgeRow | undefined
   /** The row of the first edge. */
-  readonly first: Row
+  readonly first: EdgeRow
   readonly columns: Pair
 }
 
@@ -150,7 +150,7 @@ function surveyTable(
 /** Returns the columns that the scenario names, or the header, or a comment above the edges as SNAP's. */
 function findNamedColumns(
   text: string,
-  { line, cells }: Row,
+  { line, cells }: EdgeRow,
   isHeader: boolean,
   { columns }: EdgeFormat,
 ): Pair | TypeError | undefined {
@@ -168,8 +168,8 @@ function findNamedColumns(
     : [one, other]
 }
 
-/** Row numbers have no title, and weights have theirs. */
-function listCandidates({ cells }: Row, header: Row | undefined): number[] {
+/** EdgeRow numbers have no title, and weights have theirs. */
+function listCandidates({ cells }: EdgeRow, header: EdgeRow | undefined): number[] {
   const all = [...cells.keys()].slice(0, MAX_COMPARED_COLUMNS)
   const others = all.filter((index) => !header || !/^(?:weight)?$/i.test(at(cells, index)))
   return others.length < 2 ? all : others
@@ -207,7 +207,7 @@ function classify(cells: ReadonlySet<string>): 'words' | 'amounts' | 'integers' 
 }
 
 /** Words after the nodes may as well be the rest of their names. */
-function refuseWords({ line, cells, dictionary }: Row): TypeError | undefined {
+function refuseWords({ line, cells, dictionary }: EdgeRow): TypeError | undefined {
   if (cells.slice(2).every((cell) => dictionary === undefined && NUMBER.test(cell)))
     return undefined
   return refuseLine(
@@ -218,8 +218,8 @@ function refuseWords({ line, cells, dictionary }: Row): TypeError | undefined {
 
 /** Further cells may be further neighbours, which must not pass for weights. */
 function refuseCellCount(
-  { line, cells }: Row,
-  top: Row,
+  { line, cells }: EdgeRow,
+  top: EdgeRow,
   hasHeader: boolean,
 ): TypeError | undefined {
   if (cells.length < 2)
@@ -236,7 +236,7 @@ function refuseCellCount(
 }
 
 /** A square table with zeros on its diagonal, or of only 0 and 1. It may have names around it. */
-function isAdjacencyMatrix(table: Iterable<Row>, top: Row, rowCount: number): boolean {
+function isAdjacencyMatrix(table: Iterable<EdgeRow>, top: EdgeRow, rowCount: number): boolean {
   if (rowCount < 3 || ![0, 1].includes(top.cells.length - rowCount)) return false
   const rows = [...table].map(({ cells }) => cells.slice(-rowCount))
   const hasZeroDiagonal = rows.every((cells, i) => Number(cells[i]) === 0)

@@ -1,7 +1,7 @@
 /** Splits a file of edges into rows at one separator, and finds its header. */
 import { ERROR_CELL, NUMBER, readLines, splitCells, type Line, type Separator } from './lines.ts'
 
-export interface Row {
+export interface EdgeRow {
   readonly line: Line
   /** Without empty ones at the end. None if a quote is not closed. */
   readonly cells: readonly string[]
@@ -31,12 +31,16 @@ export function isId(cell: string, isNode: IsNode): boolean {
 }
 
 /** Leaves out the header, which files that were joined repeat. */
-export function* readRows(text: string, separator: Separator, header?: Row): Generator<Row> {
+export function* readRows(
+  text: string,
+  separator: Separator,
+  header?: EdgeRow,
+): Generator<EdgeRow> {
   for (const line of readLines(text))
     if (line.text !== header?.line.text) yield splitRow(line, separator)
 }
 
-function splitRow(line: Line, separator: Separator): Row {
+function splitRow(line: Line, separator: Separator): EdgeRow {
   let text = line.text.trimEnd()
   const brace = /\}"?$/.test(text) ? text.search(/[\s,;|]"?\{/) : -1
   const dictionary = brace < 0 ? undefined : text.slice(brace + 1).replaceAll(/^"|"$/g, '')
@@ -55,7 +59,7 @@ export function findHeader(
   separator: Separator,
   titles: readonly string[],
   isNode: IsNode,
-): Row | undefined {
+): EdgeRow | undefined {
   const [first, second] = readRows(text, separator)
   if (first === undefined || first.cells.length < 2 || first.dictionary !== undefined)
     return undefined
@@ -76,7 +80,7 @@ export function findHeader(
  * Whether a line has known titles, or a word above a column of numbers. It is an edge if it has a
  * number, or a name that is like those of the nodes.
  */
-function hasTitles({ cells }: Row, rows: Iterable<Row>, isNode: IsNode): boolean {
+function hasTitles({ cells }: EdgeRow, rows: Iterable<EdgeRow>, isNode: IsNode): boolean {
   const titled = findTitledColumns(cells)
   const columns = titled ?? [0, 1]
   const titles = columns.map((column) => cells[column] ?? '')
