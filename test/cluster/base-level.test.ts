@@ -3,7 +3,13 @@ import { expect, test } from '@jest/globals'
 import { listOmittedByRecovery } from '../../src/cluster/changes/recovery/online-recovery.ts'
 import { buildRecovery } from '../../src/cluster/changes/recovery/recovery.ts'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import {
+  BASE_FEATURE_LEVEL,
+  FEATURE_LEVELS,
+  hasFeature,
+  MAX_FEATURE_LEVEL,
+  type RingFeature,
+} from '../../src/cluster/record/features.ts'
 import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
 import { readReasons } from '../../src/cluster/record/record-reasons.ts'
 import { applyChanges, createJoiningNode, hostIdFor, planChanges, planOutcome } from './fixture.ts'
@@ -68,4 +74,11 @@ test('nodes of both releases bootstrap the record that 0.13.0 builds', () => {
   expect(createFirstRecord(nodes, 0).digest).toBe(
     'b5e917a7a01c96075bc0bea06f2d071014b2ae688f2c4315c89b2df5f499464a',
   )
+})
+
+test('every listed feature is one that this build has, and the previous release lacks', () => {
+  const misplaced = (Object.keys(FEATURE_LEVELS) as RingFeature[]).filter(
+    (feature) => hasFeature(BASE_FEATURE_LEVEL, feature) || !hasFeature(MAX_FEATURE_LEVEL, feature),
+  )
+  expect(misplaced).toEqual([])
 })
