@@ -191,3 +191,34 @@ test('a decommission that pending ones rule out advises a drop that passes', asy
   })
   expect(await cluster.run('n1', `${argv.join(' ')} --dry-run`)).toMatchObject({ verdict: 'done' })
 })
+
+test('a name whose drop has missed a replica is reused only with the override, or once it is back', async () => {
+  await createCluster()
+  cluster.crash('n5')
+  const code = 'keyspace.drop-unreached'
+  const create = 'keyspace create logs --replication 1'
+  const drop = () => cluster.finish(cluster.run('n1', `keyspace drop logs ${FLAG}`))
+  const client = new Client({ agents: await cluster.open('n1') })
+  const ensure = (options: object) =>
+    cluster.finish(
+      client.ensureKeyspace('logs', { dc1: 1 }, options).then(() => ({ exit: 0, ids: [] })),
+    )
+  await drop()
+  expect(await cluster.run('n1', create)).toMatchObject({ exit: 1, code })
+  await expect(ensure({ wait: 0 })).rejects.toMatchObject({ code })
+  expect(await cluster.finish(cluster.run('n1', `${create} ${FLAG} --wait`))).toMatchObject({
+    exit: 0,
+  })
+  await drop()
+  await ensure({ acceptDataLoss: true })
+  await drop()
+
+  let isReturned = false
+  const ensured = ensure({}).then(() => isReturned)
+  await cluster.run('n1', `${create} --dry-run`)
+  const host = cluster.world.host('n5')
+  cluster.world.start(host, cluster.world.seedsOf(host))
+  isReturned = true
+  expect(await ensured).toBe(true)
+  expect(listKeyspaces()).toContain('logs')
+})
