@@ -37,7 +37,7 @@ const removal = (node: string) => ({
 })
 
 const CASES: readonly Case[] = [
-  { title: 'a removal at an application host', at: 'web', ...removal('n3') },
+  { title: 'a removal at an application host', at: 'web', ...removal('n4') },
   { title: 'the removal of a member that is up', ...removal('n2') },
   {
     title: "a datacenter's removal at an application host",
@@ -108,20 +108,26 @@ const CASES: readonly Case[] = [
   },
 ]
 
-/** n1 and n2 are in dc1. n3 is in dc2, and down. The ring can be upgraded, but `web` is too old. */
+/** Of n1 to n5, only n3 is in dc2. It and n4 are down. The ring can be upgraded, but `web` is too old. */
 async function createCluster(
   outsider = { standby: true, ephemeral: true },
 ): Promise<AssembledCluster> {
-  const cluster = new AssembledCluster(3)
+  const cluster = new AssembledCluster(5)
   const { world } = cluster
   const startMembers = async (featureLevel: number): Promise<void> => {
-    for (const [name, dc] of Object.entries({ n1: 'dc1', n2: 'dc1', n3: 'dc2' })) {
+    for (const [name, dc] of Object.entries({
+      n1: 'dc1',
+      n2: 'dc1',
+      n3: 'dc2',
+      n4: 'dc1',
+      n5: 'dc1',
+    })) {
       const host = world.hosts.find((each) => each.name === name) ?? world.add(name, { dc })
       if (host.node !== undefined) world.crash(host)
       const agent = cluster.start(name, { featureLevel })
       agent.call(() => agent.publish(STORE_KIND_METADATA_KEY, Buffer.from('kv')))
     }
-    await cluster.waitForRing(3)
+    await cluster.waitForRing(5)
   }
   const submit = async (change: RingChange): Promise<void> => {
     world.sendCommand(world.host('n1'), { kind: 'intend', change })
@@ -133,10 +139,10 @@ async function createCluster(
   await submit({
     kind: 'create',
     name: 'shop',
-    replication: networkTopologyStrategy({ dc1: 2, dc2: 1 }),
+    replication: networkTopologyStrategy({ dc1: 4, dc2: 1 }),
   })
   await submit({ kind: 'create', name: 'logs', replication: networkTopologyStrategy({ dc2: 1 }) })
-  world.crash(world.host('n3'))
+  for (const name of ['n3', 'n4']) world.crash(world.host(name))
   await world.runAsync(20_000)
   await submit({ kind: 'drop', name: 'logs' })
   return cluster
@@ -189,6 +195,11 @@ describe.each(CASES)(
       })
   },
 )
+
+test('a member accepts the removal that the application host refuses', async () => {
+  const { sources } = (await createCluster()).agent('n1')
+  expect((await serveChange(removal('n4').request, sources)).status).toBe(202)
+})
 
 test('a command takes the override of the API', async () => {
   const agent = (await createCluster()).agent('n1')
