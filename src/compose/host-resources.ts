@@ -15,7 +15,7 @@ import type { Address } from '../base/machine.ts'
 import { msg, setting } from '../base/message.ts'
 
 /** Systemd creates these only when it starts `deploy/murmur.service`. */
-const SERVICE_DIRECTORIES = ['/var/lib/murmur', '/var/log/murmur', '/run/murmur']
+export const SERVICE_DIRECTORIES = ['/var/lib/murmur', '/var/log/murmur', '/run/murmur']
 
 const isWildcard = (host: string): boolean => host === '0.0.0.0' || host === '::'
 
