@@ -6,8 +6,9 @@ import { feature as servicesFeature } from '../services/index.ts'
 import type { DnsZoneData } from './agent/names.ts'
 
 /**
- * How long after its first synchronization an agent still denies nothing. Its peer may have restarted
- * too, and knows no service of an application host until that host has found it again.
+ * How long an agent that has found a peer still doubts what it knows of the others. After a restart of
+ * both, that peer knows no service of an application host until the host has found it again. After a
+ * cut, the others count as down until they have refuted that.
  */
 const REJOIN_MS: Millis = 5000
 
@@ -29,13 +30,18 @@ async function openZone(host: Host): Promise<DnsZoneData> {
     if (hasStoredRing || catalogue.nodes.length > 1) await scope.sleep(REJOIN_MS)
     mayDeny = true
   })
+  let lastCutOffAt = -Infinity
   await catalogue.warmedUp
   return {
     zone: configuration.dnsZone.toLowerCase(),
     getInstances: (service) => catalogue.getInstances(service),
     getNodeHost: (name, dc) => catalogue.getNodeHost(name, dc),
     isComplete: () => mayDeny && catalogue.isComplete,
-    isCutOff: () => node.isCutOff(clock.now()),
+    isCutOff() {
+      const now = clock.now()
+      if (node.isCutOff(now)) lastCutOffAt = now
+      return now - lastCutOffAt < REJOIN_MS
+    },
     getSelf: () => catalogue.self,
   }
 }

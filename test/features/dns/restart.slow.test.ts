@@ -2,10 +2,18 @@ import { expect, test } from '@jest/globals'
 import { Resolver } from 'node:dns/promises'
 import { errorCodes } from '../../../src/base/error-details.ts'
 import { setUpAgentFixture } from '../../agent/agent-fixture.ts'
-import { freeAddress } from '../../harness/ports.ts'
+import { freeAddress, freePort } from '../../harness/ports.ts'
 import { until } from '../../harness/until.ts'
 
 const { start } = setUpAgentFixture({ api: 'off' })
+
+/** Returns a function that looks up `web`, and returns its addresses or the error's code. */
+function createLookUp(dns: string): () => Promise<unknown> {
+  const resolver = new Resolver({ tries: 1, timeout: 30_000 })
+  resolver.setServers([dns])
+  return () =>
+    resolver.resolve4('web.murmur.internal').catch((error: unknown) => errorCodes(error)[0])
+}
 
 test('after its only peer has restarted too, an agent first denies nothing, and then does', async () => {
   const bind = await freeAddress()
@@ -18,11 +26,29 @@ test('after its only peer has restarted too, an agent first denies nothing, and 
   const dns = await freeAddress()
   const startedAt = performance.now()
   await start('lb', { standby: true, ephemeral: true, seeds: [bind], dns })
-  const resolver = new Resolver({ tries: 1, timeout: 30_000 })
-  resolver.setServers([dns])
-  const lookUp = (): Promise<unknown> =>
-    resolver.resolve4('web.murmur.internal').catch((error: unknown) => errorCodes(error)[0])
+  const lookUp = createLookUp(dns)
   await until(async () => (await lookUp()) === 'ENOTFOUND')
   // A slow machine only makes this later.
   expect(performance.now() - startedAt).toBeGreaterThanOrEqual(5000)
+})
+
+test('an agent that has lost all others still doubts for a while after one has returned', async () => {
+  const bind = await freeAddress()
+  const member = await start('member', { bind, expect: 1 })
+  const dns = await freeAddress()
+  const asHost = { standby: true, ephemeral: true, seeds: [bind] }
+  const host = await start('lb', { ...asHost, dns })
+  const web = await start('web', { ...asHost, service: `web:${await freePort()}` })
+  const lookUp = createLookUp(dns)
+  await until(async () => (await lookUp()) === 'ENODATA')
+  await Promise.all([member.stop('now'), web.stop('now')])
+  await until(() =>
+    host.node.view(host.now()).members.every(({ self, liveness }) => self || liveness === 'down'),
+  )
+
+  const cutOffAt = performance.now()
+  expect(await lookUp()).toBe('ESERVFAIL')
+  await start('member', { bind })
+  await until(async () => (await lookUp()) === 'ENODATA')
+  expect(performance.now() - cutOffAt).toBeGreaterThanOrEqual(5000)
 })
