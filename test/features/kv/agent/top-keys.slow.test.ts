@@ -132,8 +132,8 @@ test('one large value leads by bytes, a written key by writes, and a keyspace co
     writes: 0,
     bytes: large.requests * bytes,
   })
-  expect(large.share).toBe((large.requests * bytes) / (byBytes.bytes ?? 0))
-  const { writes = 0 } = byWrites
+  expect(large.share).toBe((large.requests * bytes) / byBytes.bytes)
+  const { writes } = byWrites
   expect(byWrites.keys).toMatchObject([
     { key: '\uFEFFcounter', share: 1, reads: 0, writes, bytes: 13 * writes },
   ])
