@@ -71,6 +71,7 @@ import { usesSeries, withFreeDataDirectory } from './joining/local-directories.t
 import { LocalPeers, usesDefaultBind, withFreePort } from './joining/local-discovery.ts'
 import { identifyApplication, readLocalIdentity } from './joining/local-identity.ts'
 import { checkNotRefused, type Observer } from './joining/obstacle.ts'
+import { checkNoOtherRing } from './joining/other-rings.ts'
 import { PredecessorWait } from './joining/predecessor.ts'
 import { LoadedFeatures } from './loaded-features.ts'
 import { createLocalNode } from './local-node.ts'
@@ -204,11 +205,7 @@ class AgentStartup {
       ? await resolveBootstrapOptions(requested)
       : undefined
     const initial = bootstrap?.configuration ?? requested
-    // The claim outlasts the ports, so that a successor gets those that the ring's members contact.
-    if (initial.new && initial.ephemeral && usesDefaultBind(initial)) {
-      const warn = isEmbedded(initial) ? createProgramWarning(initial, options) : undefined
-      scopes.files.defer(await new PredecessorWait(initial, warn, options.signal).claimCluster())
-    }
+    const claim = await this.waitForPredecessor(initial)
     const features = await LoadedFeatures.load(entries, initial)
     const security = features.enabled.find((feature) => feature.security)?.security
     // Set as soon as the port is open, because agents that start together probe each other's key.
@@ -219,6 +216,7 @@ class AgentStartup {
       initial,
       loopbackEncryption,
     )
+    await claim?.update({ port: splitValidAddress(address)[1] })
     if (isDiscovered(requested) && address === initial.bind)
       scopes.node.defer(await setMarks([await identifyApplication(initial.cluster)], address))
     const host = deferred<Host>()
@@ -293,17 +291,32 @@ class AgentStartup {
     // The last moment at which the node has neither joined nor voted.
     options.signal?.throwIfAborted()
     host.resolve(agent)
-    if (localPeers !== undefined) {
+    if (localPeers !== undefined || claim !== undefined) {
       const registerRing = (): void => {
         const { record } = agent.node
-        const ringId = record && getClusterId(record.record, record.digest)
-        if (ringId !== undefined) void localPeers.setRing({ hostId: agent.hostId, ringId })
+        if (record === undefined) return
+        const ringId = getClusterId(record.record, record.digest)
+        const hasPeers = !configuration.ephemeral && record.record.members.length > 1
+        void localPeers?.setRing({ hostId: agent.hostId, ringId })
+        void claim?.update({ ringId, hasPeers })
       }
       agent.on('ring.changed', registerRing)
       registerRing()
     }
     await this.launch(agent, configuration)
     return agent
+  }
+
+  /** The claims outlast the ports, so that a successor gets those that the ring's members contact. */
+  private async waitForPredecessor(configuration: Configuration) {
+    if (!configuration.new || !usesDefaultBind(configuration)) return undefined
+    const { files } = this.scopes
+    const isProgram = isEmbedded(configuration)
+    const warn = isProgram ? createProgramWarning(configuration, this.options) : undefined
+    const predecessor = new PredecessorWait(configuration, warn, this.options.signal)
+    const claim = isProgram ? await predecessor.claimProgram(files) : undefined
+    if (configuration.ephemeral) files.defer(await predecessor.claimCluster())
+    return claim
   }
 
   private async openNetwork(given: Configuration, encryption: TransportEncryption | undefined) {
@@ -386,6 +399,11 @@ class AgentStartup {
     this.scopes.files.defer(() => peers.unregister())
     peers.keepRegistered(this.scopes.storage)
     if (!loopbackKey && identity.hasRing !== true) checkNoPeerHasLoopbackKey(peers)
+    const stored = opened.restoredRing.record?.record
+    if (stored !== undefined && isEmbedded(configuration)) {
+      const ringHosts = [...stored.members, ...stored.banned].map(({ hostId }) => hostId)
+      await checkNoOtherRing(peers, ringHosts)
+    }
     return peers
   }
 

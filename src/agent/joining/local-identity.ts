@@ -163,15 +163,39 @@ export function isOlder(a: Registration, b: Registration): boolean {
  * Nor is a path without its package: unrelated containers on one network have the same.
  */
 export function listMarkNames(identity: LocalIdentity): string[] {
-  const { cluster, program, script = program, scriptId, application, dataParent } = identity
-  const file = isPm2Container(program) ? script : program
+  const { cluster, scriptId, application, dataParent } = identity
+  const file = findOwnFile(identity)
   const place = identity.link ?? identity.directory
   const hasPlace = dataParent !== undefined || (identity.ephemeral === true && isNamed(identity))
   return [
-    ...(file.includes(`${sep}node_modules${sep}`) ? [] : [`file ${file} of ${identity.project}`]),
+    ...(file === undefined ? [] : [`file ${file} of ${identity.project}`]),
     ...(hasPlace ? [`script ${scriptId} in ${place}`] : []),
     ...(application === undefined ? [] : [`application ${application} in ${place}`]),
   ].map((name) => `${cluster} ${name}`)
+}
+
+/** Returns undefined for a runner or a development server, whose file tells nothing of the program. */
+function findOwnFile({ program, script = program }: LocalIdentity): string | undefined {
+  const file = isPm2Container(program) ? script : program
+  return file.includes(`${sep}node_modules${sep}`) ? undefined : file
+}
+
+/** Whether a new instance of the one would join the other, so that they must not have two rings. */
+export function areOneProgram(a: LocalIdentity, b: LocalIdentity): boolean {
+  if (a.cluster !== b.cluster) return false
+  if (findOwnFile(a) !== undefined) return haveSameScript(a, b) || areAlike(a, b)
+  return listMarkNames(a).some((name) => listMarkNames(b).includes(name))
+}
+
+/**
+ * Names a program with `new` in every release and working directory. Without a cluster name or a
+ * package, only its path identifies a script. A runner counts only in its own data directories.
+ */
+export function identifyProgram(identity: LocalIdentity): string | undefined {
+  const { cluster, script, scriptId, project, dataParent } = identity
+  if (findOwnFile(identity) === undefined)
+    return dataParent && `${cluster} ${scriptId} in ${dataParent}`
+  return `${cluster} ${isNamed(identity) || project !== undefined ? scriptId : script}`
 }
 
 /** Whether two peers form a cluster for the first time, from different directories or files. */
@@ -209,7 +233,7 @@ function areClose(a: LocalIdentity, b: LocalIdentity): boolean {
   return haveMet(a, b) || haveSameScript(a, b)
 }
 
-function haveMet(a: LocalIdentity, b: LocalIdentity): boolean {
+export function haveMet(a: LocalIdentity, b: LocalIdentity): boolean {
   const knows = ({ peers = [] }: LocalIdentity, { hostId }: LocalIdentity): boolean =>
     hostId !== undefined && peers.includes(hostId)
   return knows(a, b) || knows(b, a)

@@ -7,6 +7,8 @@ import { msg, setting, type MessageText } from '../../base/message.ts'
 import {
   areInOnePlace,
   areOneApplication,
+  areOneProgram,
+  haveMet,
   isOlder,
   isUncertainJoin,
   mayBeSameApplication,
@@ -58,6 +60,46 @@ export function describeRunning(
       return createObstacle('rival', what, adviseOnLookalike(self, each))
     }),
   ]
+}
+
+/**
+ * Returns the instances of this program that have another ring. Only a recovery separates former
+ * members, and they must meet, so that the new ring fences those that it has removed.
+ *
+ * @param ringHosts the nodes that this agent's stored ring names
+ */
+export function selectOtherRings(
+  self: Registration,
+  running: readonly Registration[],
+  ringHosts: readonly string[],
+): Registration[] {
+  const isFormerPeer = (each: Registration): boolean =>
+    ringHosts.includes(each.hostId ?? '') || (each.ephemeral === true && haveMet(self, each))
+  const related = [self, ...running.filter(isFormerPeer)].map(({ ringId }) => ringId)
+  return running.filter(
+    (each) =>
+      each.ringId !== undefined && !related.includes(each.ringId) && areOneProgram(self, each),
+  )
+}
+
+/** A running instance of this program that has another ring. */
+export interface OtherRing {
+  readonly address: Address
+  /** A clause without a full stop. */
+  readonly what: string
+  readonly isEphemeral: boolean
+}
+
+export function describeOtherRing(other: Registration): OtherRing {
+  const { address, dataDir, ephemeral = false } = other
+  const source = dataDir === undefined ? '' : `, from ${dataDir}`
+  const what = `${describeAgent(other)} runs with another one${source}`
+  return { address, what, isEphemeral: ephemeral }
+}
+
+export function describeHiddenRing(address: Address): OtherRing {
+  const what = `the agent at ${address} runs this program with another one, under another user or home directory`
+  return { address, what, isEphemeral: false }
 }
 
 /** @param stored the last agent of each data directory that has a named ring */

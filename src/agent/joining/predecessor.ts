@@ -6,14 +6,24 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Millis } from '../../base/machine.ts'
 import { msg, setting, type MessageText } from '../../base/message.ts'
 import type { Configuration } from '../configuration/configuration.ts'
+import { openEphemeralState } from '../disk/data-directory.ts'
+import { readNodeManifest } from '../disk/node-manifest.ts'
+import { splitValidAddress } from '../net/advertised-address.ts'
+import type { Scope } from '../system/scope.ts'
 import { machineClock } from '../system/clock.ts'
 import { claimMark } from './cluster-mark.ts'
-import { identifyApplication } from './local-identity.ts'
+import { identifyApplication, identifyProgram, readLocalIdentity } from './local-identity.ts'
 import { checkNotRefused, createObstacle } from './obstacle.ts'
+import { ProgramClaim } from './program-claim.ts'
+import { isLasting } from './registrations.ts'
 
 const POLL_MS: Millis = 250
 /** Over twice the time that the manual asks a process manager to give an instance to stop. */
 const TIMEOUT_MS: Millis = 45_000
+
+const KEEP_DIRECTORY = msg`To take its place, keep the working directory and the data directory across
+  releases. To add an instance to its cluster, give this one ${setting('join', 'FILE')} instead of
+  ${setting('new')}. For a separate cluster, give it its own ${setting('cluster')}.`
 
 type Warn = (text: MessageText) => void
 
@@ -54,6 +64,35 @@ export class PredecessorWait {
         `another agent has started this cluster with the key in ${keyring}`,
         'cluster',
       )
+    }
+  }
+
+  /**
+   * A deployment may give a program another working directory, or delete its data directory, so it
+   * also claims its script and its cluster's name. Processes of one stored ring share that claim.
+   *
+   * @param scope releases the claim
+   * @throws {OperatorError} new.again, if another process has not stopped in time, or has peers
+   */
+  async claimProgram(scope: Scope): Promise<ProgramClaim | undefined> {
+    const { configuration } = this
+    const { bind, dataDir, ephemeral } = configuration
+    const program = identifyProgram(await readLocalIdentity(configuration, openEphemeralState()))
+    if (program === undefined || !isLasting(resolve(dataDir), process.env['HOME'] ?? ''))
+      return undefined
+    const ringId = ephemeral ? undefined : (await readNodeManifest(dataDir))?.ringId
+    const claim = new ProgramClaim(program, ringId)
+    scope.defer(() => claim.release())
+    for (;;) {
+      const other = await claim.findPredecessor(splitValidAddress(bind)[1])
+      if (other === undefined) return claim
+      const agent = other.port === undefined ? 'another process' : `the agent at port ${other.port}`
+      const what = `${agent} runs this script with this cluster name, but from another data directory`
+      if (other.hasPeers) {
+        const lasts = `${what}, and its ring has other members`
+        checkNotRefused(configuration, [createObstacle('former-ring', lasts, KEEP_DIRECTORY)])
+      }
+      await this.pause(what, 'cluster')
     }
   }
 

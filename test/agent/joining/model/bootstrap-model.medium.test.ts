@@ -12,6 +12,9 @@ function areMeantToShare(machines: Machines, { program: a }: Process, { program:
   if (a.seeds !== undefined) return true
   if (a.host !== b.host) return false
   if (a.directory === b.directory) return true
+  // Without a name or a package, only its path identifies a script.
+  const isSameFile = (a.folder ?? a.directory) === (b.folder ?? b.directory)
+  if (a.script === b.script && (isSameFile || a.cluster === 'shop')) return true
   // Other scripts are never joined, but one that has their name must not run beside them.
   return a.cluster === 'shop' && !machines.areRecordsLost
 }
@@ -57,9 +60,13 @@ test.each<[Defect, string]>([
   ['stored-rival', 'two rings'],
   ['former-member', 'two rings'],
   ['token', 'two rings'],
-  ['stored-ring', 'two rings'],
+  // The second ring is stored, so that its instance is refused later.
+  ['stored-ring', 'refused'],
   ['peer-ring', 'two rings'],
   ['rival', 'two rings'],
+  ['other ring', 'two rings'],
+  ['hidden ring', 'two rings'],
+  ['no claim', 'two rings'],
   ['no inheritance', 'no ring'],
 ])('the model finds the defect %s', (defect, violation) => {
   const finds = (seed: number): boolean =>

@@ -4,7 +4,10 @@ import { Random } from '../../../../src/base/random.ts'
 export interface Program {
   readonly host: 'a' | 'b'
   readonly script: string
+  /** The working directory. */
   readonly directory: string
+  /** The folder of the script, if it is not the working directory. */
+  readonly folder?: string
   readonly cluster: string
   readonly application?: string
   readonly ephemeral: boolean
@@ -26,7 +29,7 @@ export type Step =
   | { readonly kind: (typeof ORDINARY | typeof UNUSUAL)[number]; readonly target: number }
 
 const ORDINARY = ['advance', 'advance', 'advance', 'stop', 'kill', 'reload', 'restart'] as const
-const UNUSUAL = ['pause', 'lose disk', 'bootstrap', 'bootstrap', 'delete home'] as const
+const UNUSUAL = ['pause', 'lose disk', 'bootstrap', 'bootstrap', 'delete home', 'clean'] as const
 const MAX_STEPS = 24
 
 export interface Case {
@@ -86,5 +89,13 @@ function drawPrograms(random: Random, isOrdinary: boolean): Program[] {
   // The manual gives each program its own working directory, unless they are one application.
   const twoScripts = [web, { ...worker, directory: '/worker' }]
   const twoHosts: Program[] = [web, { ...web, host: 'b' }]
-  return random.pick([random.pick([...ordinary, twoHosts]), twoScripts, services])
+  // One script, as started by hand and by a service manager, or in two releases.
+  const first = random.pick([web, { ...web, expect: 0, isNew: true }])
+  const second = {
+    ...first,
+    directory: random.pick(['/web', '/other', '/other']),
+    ephemeral: random.int(3) === 0,
+    ...((first.isNew !== true || random.int(2) === 0) && { folder: '/web' }),
+  }
+  return random.pick([random.pick([...ordinary, twoHosts]), twoScripts, services, [first, second]])
 }

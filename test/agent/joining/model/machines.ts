@@ -3,7 +3,11 @@
  * what an agent would see. The product chooses the directory, derives the facts and gives the verdict.
  */
 import { chooseDirectory, type Directory } from '../../../../src/agent/joining/local-directories.ts'
-import { listMarkNames, type Registration } from '../../../../src/agent/joining/local-identity.ts'
+import {
+  identifyProgram,
+  listMarkNames,
+  type Registration,
+} from '../../../../src/agent/joining/local-identity.ts'
 import * as neighbours from '../../../../src/agent/joining/neighbours.ts'
 import { judgeBootstrap, type FactKind } from '../../../../src/cluster/bootstrap-verdict.ts'
 import type { Account, Case, Program, Step } from './draw.ts'
@@ -37,8 +41,11 @@ export interface Process {
   isOwnRingStored?: () => boolean
 }
 
-/** A fact that the agents do not observe, or that those with a disk never take over a bootstrap. */
-export type Defect = FactKind | 'no inheritance'
+/**
+ * A fact that the agents do not observe, that those with a disk never take over a bootstrap, or that
+ * they ignore the other ring of an instance that is registered or hidden.
+ */
+export type Defect = FactKind | 'no inheritance' | 'other ring' | 'hidden ring' | 'no claim'
 
 const SERIES_LENGTH = 12
 const SETTLING_ROUNDS = 6
@@ -90,9 +97,11 @@ export class Machines {
         target.isPaused = true
         return
       case 'bootstrap':
-        return this.bootstrapByOperator(target)
+        return this.bootstrapByOperator(target, step.target % 3 === 0 ? 'operator' : 'override')
       case 'lose disk':
         return this.loseDisk(target)
+      case 'clean':
+        return this.clean(target.program)
       case 'restart':
         return this.restart(target)
       case 'reload': {
@@ -119,7 +128,7 @@ export class Machines {
     if (isFull || (program.seeds !== undefined && others.length > 0)) return undefined
     if (this.alive.length >= SERIES_LENGTH / 2) return undefined
     const { script, directory, cluster, application, ephemeral, expect } = program
-    const path = `${directory}/${script}`
+    const path = `${program.folder ?? directory}/${script}`
     const self = {
       ...{ cluster, program: path, script: path, scriptId: script, directory, application },
       ...{ ephemeral, expect, dataParent: ephemeral ? undefined : directory, isNew: true },
@@ -151,6 +160,19 @@ export class Machines {
     this.restart(target)
   }
 
+  /** Deletes the data directories of a program, also those that its instances have open. */
+  private clean({ host, directory, seeds }: Program): void {
+    if (seeds !== undefined) return
+    const isDeleted = (key: string): boolean => key.startsWith(`${host} ${directory}/`)
+    for (const key of this.disks.keys()) if (isDeleted(key)) this.disks.delete(key)
+    for (const each of this.alive)
+      if (isDeleted(`${each.program.host} ${each.self.dataDir}`))
+        each.self = { ...each.self, dataDir: `deleted ${++this.clock}` }
+    for (const [key, { dataDir }] of this.storedRings)
+      if (key.startsWith(`${host} `) && isDeleted(`${host} ${dataDir}`))
+        this.storedRings.delete(key)
+  }
+
   private advance(target: Process): void {
     if (target.isPaused === true) return
     const { phase, replaces } = target
@@ -175,9 +197,7 @@ export class Machines {
     target.key = program.seeds ? 'service' : `${target.account} ${this.homeGeneration}`
     const isNew = program.isNew === true
     if (program.ephemeral) {
-      const isClaimed = this.alive.some((each) => each.program === program && each.phase !== 'new')
-      if (!isNew || this.judge(target, isClaimed ? ['predecessor'] : []) === 'bootstrap')
-        target.phase = 'locked'
+      if (!this.waitsForClaim(target)) target.phase = 'locked'
       return
     }
     const { chosen, holdsOwnRing } = chooseDirectory(
@@ -193,11 +213,22 @@ export class Machines {
     const disk = this.disks.get(`${program.host} ${chosen.path}`) ?? { owner, scripts: [] }
     if (disk.owner !== owner) return this.refuse(target, 'owner')
     if (chosen.isLocked) return void this.judge(target, ['predecessor'])
+    if (this.waitsForClaim(target, disk.ring)) return
     this.disks.set(`${program.host} ${chosen.path}`, disk)
     const name = chosen.path.slice(program.directory.length + 1).replace(/-\d+$/, '')
     target.isOwnRingStored = () => this.readSeries(program, name).some(holdsOwnRing)
     target.self = { ...self, dataDir: chosen.path }
     target.phase = 'locked'
+  }
+
+  private waitsForClaim(target: Process, storedRing?: string): boolean {
+    if (target.program.isNew !== true || this.defect === 'no claim') return false
+    const isPredecessor = ({ program, phase, self, ring }: Process): boolean =>
+      program.isNew === true &&
+      phase !== 'new' &&
+      identifyProgram(self) === identifyProgram(target.self) &&
+      (storedRing === undefined || storedRing !== ring)
+    return this.judge(target, this.alive.some(isPredecessor) ? ['predecessor'] : []) !== 'bootstrap'
   }
 
   private readSeries({ host, directory }: Program, name: string): Directory[] {
@@ -230,10 +261,36 @@ export class Machines {
         if (other.program.host !== program.host) this.registered.delete(other)
       this.registered.add(target)
       target.seeds = this.sortVisible(target).peers
+      if (this.seesOtherRing(target)) return this.refuse(target, 'other ring')
     }
     if (target.ring === undefined && this.judge(target, this.observe(target)) === 'refuse')
       return this.refuse(target, target.reason)
     disk?.scripts.push(program.script.replace('.', '-'))
+  }
+
+  private seesOtherRing(target: Process): boolean {
+    const { self, ring } = target
+    if (ring === undefined) return false
+    const listed = neighbours.selectOtherRings(self, this.sortVisible(target).running, [])
+    const hidden = this.listHidden(target).filter((each) => (each.ring ?? ring) !== ring)
+    return (
+      (listed.length > 0 && this.defect !== 'other ring') ||
+      (hidden.length > 0 && this.defect !== 'hidden ring')
+    )
+  }
+
+  private listHidden(target: Process): Process[] {
+    const visible = this.listVisible(target)
+    const names = listMarkNames(target.self)
+    return this.alive.filter(
+      (each) =>
+        each !== target &&
+        each.phase === 'running' &&
+        each.isMarked === true &&
+        each.program.host === target.program.host &&
+        !visible.includes(each) &&
+        listMarkNames(each.self).some((name) => names.includes(name)),
+    )
   }
 
   private observeService({ program, lasting }: Process): void {
@@ -265,7 +322,7 @@ export class Machines {
     const visible = this.listVisible(target)
     const running = visible.map(({ self }) => self)
     const { peers, leaders } = neighbours.sortNeighbours(target.self, running)
-    return { visible, running, leaders, peers: visible.filter(({ self }) => peers.includes(self)) }
+    return { running, leaders, peers: visible.filter(({ self }) => peers.includes(self)) }
   }
 
   private observe(target: Process): FactKind[] {
@@ -275,7 +332,7 @@ export class Machines {
       return isUnmet ? [...lasting, 'unmet-seed'] : lasting
     }
     if (program.isNew === true) return []
-    const { visible, running, leaders, peers } = this.sortVisible(target)
+    const { running, leaders, peers } = this.sortVisible(target)
     target.seeds.push(...peers.filter((each) => leaders.includes(each.self)))
     const stored = [...this.storedRings].flatMap(([key, record]) =>
       key.startsWith(`${program.host} ${account}`) ? record : [],
@@ -286,16 +343,7 @@ export class Machines {
       (this.defect === 'no inheritance' ||
         this.isLocked(program.host, path) ||
         this.disks.get(`${program.host} ${path}`)?.ring !== undefined)
-    const names = self.expect === 0 ? [] : listMarkNames(self)
-    const isHidden = this.alive.some(
-      (each) =>
-        each !== target &&
-        each.phase === 'running' &&
-        each.isMarked === true &&
-        each.program.host === program.host &&
-        !visible.includes(each) &&
-        listMarkNames(each.self).some((name) => names.includes(name)),
-    )
+    const isHidden = self.expect !== 0 && this.listHidden(target).length > 0
     target.isMarked = self.expect !== 0 && !isHidden
     return [
       ...neighbours.describeRunning(self, running, true).map(({ kind }) => kind),
@@ -307,13 +355,14 @@ export class Machines {
     ]
   }
 
-  private judge(target: Process, kinds: readonly FactKind[], isOperator = false) {
+  private judge(target: Process, kinds: readonly FactKind[], operator?: 'operator' | 'override') {
+    const isOperator = operator !== undefined
     const { isNew, expect, ephemeral: isEphemeral } = target.program
     if (!isOperator && isNew !== true && expect === 0) return 'wait'
     const byExpect = expect === 1 ? 'alone' : 'together'
     const own = isNew === true ? 'new' : byExpect
     const facts = kinds.flatMap((kind) => (kind === this.defect ? [] : { kind }))
-    const verdict = judgeBootstrap({ intent: isOperator ? 'operator' : own, isEphemeral }, facts)
+    const verdict = judgeBootstrap({ intent: operator ?? own, isEphemeral }, facts)
     this.reasons.add(verdict.reason?.kind ?? 'none')
     if (!isOperator) Object.assign(target, { ...verdict, reason: verdict.reason?.kind })
     return verdict.action
@@ -343,14 +392,15 @@ export class Machines {
       this.bootstrap([target, ...partners.slice(0, needed)])
   }
 
-  private bootstrapByOperator(target: Process): void {
+  private bootstrapByOperator(target: Process, intent: 'operator' | 'override'): void {
     if (target.phase !== 'running' || target.ring !== undefined || target.isPaused === true) return
     const reachable = this.listReachable(target)
     const facts = this.observe(target)
     const knowsRing = reachable.some(({ ring }) => ring !== undefined)
-    if (this.judge(target, knowsRing ? ['known-ring'] : facts, true) !== 'bootstrap') return
-    // An operator may override a silent seed or instance, but not a token that names its ring.
-    if (!facts.includes('token')) this.isExempt = true
+    if (this.judge(target, knowsRing ? ['known-ring'] : facts, intent) !== 'bootstrap') return
+    // An operator may pass over a silent instance, over a seed only on purpose, and never over a token.
+    const isSeedSilent = intent === 'operator' && facts.includes('unmet-seed')
+    if (!facts.includes('token') && !isSeedSilent) this.isExempt = true
     this.bootstrap([target, ...reachable])
     this.check(this)
   }

@@ -17,10 +17,11 @@ const INSTANCE = `
   process.on('warning', () => process.send({ warned: true }))
   const timing = { gossipPeriod: 50, probePeriod: 100 }
   const settings = { cluster: 'shop', api: 'off', ...timing, ...JSON.parse(process.argv[2]) }
-  const agent = await runAgent(settings).catch(({ code }) => process.send({ start: code }, process.exit))
+  const agent = await runAgent(settings).catch(({ code, message }) => process.send({ start: code, message }, process.exit))
   if (agent?.node) {
-    const report = () => process.send({ ring: agent.node.ringView().clusterId || undefined })
+    const report = () => process.send({ ring: agent.node.ringView().clusterId || undefined, ['size' + agent.ring().members.length]: true })
     process.send({ start: 'started', port: agent.address.split(':').at(-1) })
+    agent.joinToken().then((token) => process.send({ token }), () => {})
     agent.on('ring.changed', report)
     report()
     process.on('message', () => agent.stop('now').then(() => process.exit()))
@@ -34,9 +35,9 @@ const createDriver = (steps: string): string => `
   import { setTimeout as sleep } from 'node:timers/promises'
   const base = process.cwd()
   const children = []
-  function start(settings, { script = 'web', home = 'home' } = {}) {
-    for (const folder of [script, home]) fs.mkdirSync(folder, { recursive: true })
-    const options = { cwd: script, env: { ...process.env, HOME: base + '/' + home }, stdio: 'ignore' }
+  function start(settings, { script = 'web', home = 'home', cwd = script } = {}) {
+    for (const folder of [cwd, home]) fs.mkdirSync(folder, { recursive: true })
+    const options = { cwd, env: { ...process.env, HOME: base + '/' + home }, stdio: 'ignore' }
     const child = fork(base + '/' + script + '.mjs', [JSON.stringify(settings)], options)
     const exited = once(child, 'exit')
     const seen = {}
@@ -47,6 +48,11 @@ const createDriver = (steps: string): string => `
       return seen[key]
     }
     return { seen, get, child, stop: () => child.send('stop') && exited }
+  }
+  async function storeRing(settings, options) {
+    const instance = start(settings, options)
+    await instance.get('ring')
+    await instance.stop()
   }
   process.on('exit', () => children.forEach((child) => child.kill('SIGKILL')))
   process.on('SIGTERM', () => process.exit(1))
@@ -86,6 +92,82 @@ testIfIsolated.each([
       await Promise.all([other.stop(), first.stop()])
       return [before, status, typeof (await second.get('ring')), second.seen.port]`,
     expected: ['waits', 2, 'string', '7946'],
+  },
+  {
+    name: 'a reload with `new` waits in another directory, after a clean-up, and when ephemeral',
+    steps: `
+      let running = start({ new: true })
+      await running.get('ring')
+      const outcomes = []
+      for (const [settings, cwd] of [[{}, 'next'], [{}, 'next'], [{ ephemeral: true }, 'third'], [{}, 'web']]) {
+        fs.rmSync('next/murmur-data', { recursive: true, force: true })
+        const next = start({ new: true, ...settings }, { cwd })
+        await Promise.race([next.get('warned'), next.get('start')])
+        outcomes.push(next.seen.start ?? 'waits')
+        await running.stop()
+        outcomes.push(await next.get('port'))
+        running = next
+      }
+      const others = [start({ new: true, cluster: 'staging' }, { cwd: 'staging' }), start({ new: true }, { script: 'worker' })]
+      for (const other of others) outcomes.push(await other.get('start'))
+      return outcomes`,
+    expected: [...Array.from({ length: 4 }, () => ['waits', '7946']).flat(), 'started', 'started'],
+  },
+  {
+    name: 'a reload with `new` into another directory is refused if the ring has other members',
+    steps: `
+      const first = start({ new: true })
+      start({ join: await first.get('token') }, { script: 'worker' })
+      await first.get('size2')
+      const next = start({ new: true }, { cwd: 'next' })
+      return [await next.get('start'), next.seen.message.includes('7946')]`,
+    expected: ['new.again', true],
+  },
+  {
+    name: 'an instance with a stored ring is refused beside another ring of its script',
+    steps: `
+      await storeRing({ expect: 1 })
+      const outcomes = []
+      for (const [settings, options, named] of [
+        [{}, { cwd: 'service' }, 'service/murmur-data'],
+        [{ ephemeral: true }, {}, ':7946'],
+        [{}, { cwd: 'theirs', home: 'other' }, ':7946'],
+      ]) {
+        const running = start({ expect: 1, ...settings }, options)
+        await running.get('ring')
+        const later = start({ expect: 1 })
+        outcomes.push(await later.get('start'), later.seen.message?.includes(named))
+        await running.stop()
+      }
+      await start({ expect: 1, cluster: 'staging' }, { cwd: 'staging' }).get('ring')
+      return [...outcomes, await start({ expect: 1 }).get('start')]`,
+    expected: [...Array.from({ length: 3 }, () => ['application.unclear', true]).flat(), 'started'],
+  },
+  {
+    name: 'of two stored rings that start together, exactly one runs',
+    steps: `
+      const outcomes = []
+      for (const other of [{ cwd: 'service' }, { cwd: 'theirs', home: 'other' }]) {
+        for (const options of [{}, other]) await storeRing({ expect: 1 }, options)
+        const pair = [start({ expect: 1 }), start({ expect: 1 }, other)]
+        outcomes.push((await Promise.all(pair.map((each) => each.get('start')))).sort())
+        await pair.find(({ seen }) => seen.start === 'started')?.stop()
+      }
+      return outcomes`,
+    expected: Array.from({ length: 2 }, () => ['application.unclear', 'started']),
+  },
+  {
+    name: 'the instances of one ring restart together, also after their home was deleted',
+    steps: `
+      const pair = [start({ expect: 1 }), start({ expect: 1 })]
+      await Promise.all(pair.map((each) => each.get('size2')))
+      await Promise.all(pair.map((each) => each.stop()))
+      const again = [start({ expect: 1 }), start({ expect: 1 })]
+      const outcomes = await Promise.all(again.map((each) => each.get('start')))
+      await again[0].stop()
+      fs.rmSync('home/.murmur', { recursive: true })
+      return [...outcomes, await start({ expect: 1 }).get('start')]`,
+    expected: ['started', 'started', 'started'],
   },
   {
     name: 'an instance with a disk is refused under another home, and after its home was deleted',

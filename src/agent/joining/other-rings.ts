@@ -1,0 +1,60 @@
+/**
+ * Keeps an instance with a stored ring from starting beside one that has another ring. The verdict
+ * cannot prevent that: each ring may have been bootstrapped while the other's instances were stopped.
+ *
+ * An instance shows its ring before it looks for others, so at least one of two sees the other. If
+ * both do, the one with the higher port hides its ring until the next look, and the other starts.
+ */
+// oxlint-disable-next-line murmur/scoped -- awaited by startup
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Millis } from '../../base/machine.ts'
+import { msg, setting, type MessageText } from '../../base/message.ts'
+import type { HostId } from '../../gossip/identity.ts'
+import { OperatorError } from '../failure.ts'
+import { splitValidAddress } from '../net/advertised-address.ts'
+import { machineClock } from '../system/clock.ts'
+import type { LocalPeers } from './local-discovery.ts'
+import type { OtherRing } from './neighbours.ts'
+
+const POLL_MS: Millis = 100
+/** Enough for an instance without a ring to see this one, or to finish the bootstrap that it has begun. */
+const BOOTSTRAP_WAIT_MS: Millis = 1000
+/** Enough for an instance that starts at the same time to give way. */
+const TIMEOUT_MS: Millis = 3000
+
+/**
+ * @param ringHosts the nodes that the stored ring names, as members or as banned
+ * @throws {OperatorError} application.unclear
+ */
+export async function checkNoOtherRing(
+  peers: LocalPeers,
+  ringHosts: readonly HostId[],
+): Promise<void> {
+  const start = machineClock.now()
+  const hasLowerPort = ({ address }: OtherRing): boolean =>
+    splitValidAddress(address)[1] < splitValidAddress(peers.self.address)[1]
+  for (;;) {
+    const elapsed = machineClock.now() - start
+    await peers.showStoredRing(true)
+    const { others, mayBootstrap } = await peers.findOtherRings(ringHosts)
+    const [other] = others
+    if (other === undefined && (!mayBootstrap || elapsed >= BOOTSTRAP_WAIT_MS)) return
+    if (other !== undefined && elapsed >= TIMEOUT_MS) throw createError(other, peers.self.dataDir)
+    if (others.some(hasLowerPort)) await peers.showStoredRing(false)
+    await sleep(POLL_MS)
+  }
+}
+
+/** The instance that runs may be a stray copy, so neither ring is presumed to be the one to keep. */
+function createError({ what, isEphemeral }: OtherRing, dataDir = 'its data directory') {
+  const advice: MessageText = isEphemeral
+    ? 'Stop that instance, and start this one first. The other then joins this ring.'
+    : msg`Decide which ring to keep. Stop the instances of the other, and move their data directories
+      away: its rows go with them. Then start all instances in one working directory, as one user.`
+  return new OperatorError(
+    'application.unclear',
+    `This agent has a ring in ${dataDir}, but ${what}. Both rings would grant the same locks.`,
+    msg`${advice} If they are two applications, give each its own ${setting('cluster', 'NAME')}. A new
+      name needs new data directories.`,
+  )
+}
