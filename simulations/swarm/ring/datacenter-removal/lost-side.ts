@@ -6,6 +6,7 @@ import type { Millis } from '../../../../src/base/machine.ts'
 import { encodeUtf8 } from '../../../../src/base/utf8.ts'
 import { findBannedNode } from '../../../../src/cluster/record/record.ts'
 import { MIN_HLC_TIME } from '../../../../src/features/kv/core/hybrid-clock.ts'
+import type { HostId } from '../../../../src/gossip/identity.ts'
 import type { Exemptions } from '../../../checkers/exemptions.ts'
 import type { VirtualHost } from '../../../engine/host.ts'
 import type { World } from '../../../engine/world.ts'
@@ -22,6 +23,7 @@ const KEY = encodeUtf8('lost side')
 
 export class LostSide {
   readonly hosts: readonly VirtualHost[]
+  private readonly hostIds: readonly HostId[]
   private readonly world: World
   private readonly exemptions: Exemptions
   private readonly report: (violation: string) => void
@@ -36,6 +38,7 @@ export class LostSide {
   ) {
     this.world = world
     this.hosts = hosts
+    this.hostIds = hosts.map(({ hostId }) => hostId)
     this.exemptions = exemptions
     this.report = report
   }
@@ -49,11 +52,15 @@ export class LostSide {
     for (const host of this.hosts) this.world.crash(host)
   }
 
-  /** Heals the network, and starts the nodes that are down. */
+  /**
+   * Heals the network, and starts the nodes that are down. A host whose disk was deleted after its
+   * decommission stays down, because it would join as a new node.
+   */
   reconnect(): void {
     const { world } = this
     world.network.passes = () => true
-    for (const host of this.hosts) if (!host.node) world.start(host, world.seedsOf(host))
+    for (const host of this.hosts)
+      if (!host.node && this.hostIds.includes(host.hostId)) world.start(host, world.seedsOf(host))
   }
 
   /**

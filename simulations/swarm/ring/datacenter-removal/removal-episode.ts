@@ -241,7 +241,11 @@ class RemovalEpisode {
       if (record === undefined) return false
       if (disk.has(ringKeys.recoveryFence)) return true
       const isRemoving = record.moves.some(({ kind }) => kind === 'remove')
-      return isRemoving || record.members.every(({ dc }) => dc !== this.dc)
+      // Members that have left by a decommission leave the datacenter in the keyspaces.
+      const wasRemoved = ({ hostId }: VirtualHost) =>
+        findBannedNode(record, hostId)?.as === 'removed'
+      const isEmpty = record.members.every(({ dc }) => dc !== this.dc)
+      return isRemoving || (isEmpty && this.lost.hosts.some(wasRemoved))
     })
   }
 
