@@ -385,6 +385,38 @@ test('a write whose hint is lost in a crash of its coordinator may wait for repa
   expect(hasLostHint).toBe(true)
 })
 
+test('a datacenter is removed although its last member leaves just as it is lost', async () => {
+  const scenario: RingScenario = {
+    name: 'decommission before a removal',
+    initialSize: 3,
+    tokens: 1,
+    replicationFactor: 3,
+    maxRowLatency: 4,
+    nodes: listNodeNames(3).map((name, i) => ({ ...createNodeSpec(name), dc: `dc${1 + i}` })),
+    maxWriteLatency: 0,
+    faultPhase: 0,
+    load: { clients: 1, keys: 1, pause: 250, fencing: false },
+    links: [{ link: { delay: { kind: 'uniform', from: 20, to: 120 }, loss: 0 } }],
+    steps: [],
+    removesDatacenter: true,
+    followsAdvice: true,
+    deletesDisks: true,
+  }
+  // With this seed, the removal loses dc2. The operator deletes the disk of n2 once that has left.
+  const cluster = new RingCluster(scenario, 2034)
+  const { world, checks } = cluster
+  await setUpRing(cluster)
+  const request = { kind: 'decommission', node: 'n2', force: true } as const
+  performAction(world, { kind: 'request', by: 'n1', request })
+  const isInLastStage = (): boolean =>
+    world.live.every(({ node }) => node?.record?.record.moves[0]?.stage === 'read-new')
+  expect(await cluster.waitFor(isInLastStage, 30_000)).toBe(true)
+  await checkDatacenterRemoval(cluster)
+  expect(checks.violations).toEqual([])
+  expect(checks.counts['datacenters removed']).toBe(1)
+  expect(checks.newest?.banned).toMatchObject([{ name: 'n2', as: 'left' }])
+})
+
 test('a node whose decommission completes just before a recovery is not a survivor', async () => {
   const scenario: RingScenario = {
     name: 'decommission before a recovery',
@@ -1057,4 +1089,27 @@ test('a read at ALL waits for a restored replica whose slow disk takes minutes t
   const { violations, counts } = await runRing(scenario, 691)
   expect(violations).toEqual([])
   expect(counts['stale disks detected']).toBeGreaterThan(0)
+})
+
+test('the doctor does not blame the running store of a voter with a stale disk', async () => {
+  const scenario: RingScenario = {
+    name: 'an agent with a stale disk rejects the reports of its store',
+    initialSize: 3,
+    nodes: listNodeNames(9).map((name, i) => ({
+      ...createNodeSpec(name),
+      startAt: i < 3 ? 0 : null,
+    })),
+    links: [{ link: { delay: { kind: 'lognormal', median: 2, sigma: 1.5 }, loss: 0 } }],
+    tokens: 4,
+    replicationFactor: 1,
+    load: { clients: 2, keys: 12, pause: 250, fencing: false, burstsAtRingChanges: true },
+    maxRowLatency: 1500,
+    maxWriteLatency: 0,
+    steps: [{ at: 10_350, action: { kind: 'restart', nodes: ['n2'], disk: 'old' } }],
+    faultPhase: 11_350,
+    storeFailureInterval: 8000,
+    olderBuilds: [],
+    usesDefaults: true,
+  }
+  expect((await runRing(scenario, 170_018)).violations).toEqual([])
 })
