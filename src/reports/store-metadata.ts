@@ -3,6 +3,7 @@ import {
   choice,
   decodePrefix,
   encodeToBytes,
+  flag,
   struct,
   textTruncatedToBytes,
   truncatedList,
@@ -34,16 +35,27 @@ const STATUS_FIELDS = {
 }
 const StoreStatusCodec = struct(STATUS_FIELDS)
 /** The entry of a store that cannot reach others. */
-const WithUnreachableCodec = struct({
+const UNREACHABLE_FIELDS = {
   ...STATUS_FIELDS,
   unreachable: truncatedList(hostIdCodec, MAX_UNREACHABLE_STORES),
-})
+}
+const WithUnreachableCodec = struct(UNREACHABLE_FIELDS)
+/** The entry of a store that is connected, but counts as down until its agent accepts a report. */
+const AwaitingReportCodec = struct({ ...UNREACHABLE_FIELDS, awaitsReport: flag })
 
 export function encodeStoreStatus(
   { state, address }: StoreStatus,
   unreachable: readonly HostId[] = [],
+  awaitsReport = false,
 ): Uint8Array {
   const status = { state, address: address ?? '' }
+  // Whom a store reaches matters only while it is up.
+  if (awaitsReport)
+    return encodeToBytes(
+      AwaitingReportCodec,
+      { ...status, unreachable: [], awaitsReport },
+      MAX_ENTRY_BYTES,
+    )
   return unreachable.length === 0
     ? encodeToBytes(StoreStatusCodec, status, MAX_ENTRY_BYTES)
     : encodeToBytes(WithUnreachableCodec, { ...status, unreachable }, MAX_ENTRY_BYTES)
@@ -58,6 +70,12 @@ export function findMemberStore(
   if (published === undefined) return undefined
   const state = isLiveMember(member) ? published.state : 'down'
   return { state, address: published.address || null }
+}
+
+/** Whether a member's external store is connected, but its agent has accepted no report of it. */
+export function awaitsStoreReport({ facts }: Pick<MemberView, 'facts'>): boolean {
+  const value = findMetadataValue(facts, STORE_STATUS_METADATA_KEY)
+  return (value && decodePrefix(AwaitingReportCodec, value))?.awaitsReport ?? false
 }
 
 /** Whether a member's external store is up, but has not subscribed to repair. */
@@ -97,7 +115,11 @@ function redactMember(member: MemberView): MemberView {
   if (published === undefined) return member
   const address = redactStoreAddress(published.address)
   if (address === published.address) return member
-  const redacted = encodeStoreStatus({ ...published, address }, listUnreachable(member))
+  const redacted = encodeStoreStatus(
+    { ...published, address },
+    listUnreachable(member),
+    awaitsStoreReport(member),
+  )
   const facts = member.facts.map((entry) =>
     entry.key === STORE_STATUS_METADATA_KEY ? { ...entry, value: redacted } : entry,
   )

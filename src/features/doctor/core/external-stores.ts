@@ -1,12 +1,18 @@
 /** Findings about external stores that are disconnected, rejected, at an old epoch, or stale. */
+import { findMetadataValue } from '../../../base/metadata-keys.ts'
 import { findRingMember, type RingRecord } from '../../../cluster/record/record.ts'
 import { createFinding, type Finding } from '../../../reports/finding.ts'
 import { adviseOnChangedStore } from '../../common/core/diagnosis/member-advice.ts'
 import { hasReported } from '../../../reports/findings-metadata.ts'
 import type { Outage } from '../../../reports/outage.ts'
 import { createRepairStatus } from '../../../reports/repair-status.ts'
+import { decodeReplicaState } from '../../../reports/replica-state.ts'
 import type { RingView } from '../../../reports/ring-view.ts'
-import { findDownStores, findMemberStore } from '../../../reports/store-metadata.ts'
+import {
+  awaitsStoreReport,
+  findDownStores,
+  findMemberStore,
+} from '../../../reports/store-metadata.ts'
 import { isLiveMember } from '../../../gossip/member-status.ts'
 import type { GossipView, MemberView } from '../../../gossip/view.ts'
 import { adviseStoreStart } from '../../../reports/findings/store-findings.ts'
@@ -38,6 +44,12 @@ function isOutOfService(member: MemberView): boolean {
   return hasReported(member, 'store.silent', 'store.ahead')
 }
 
+/** An agent accepts no report while its own disk is in doubt, which has a finding of its own. */
+function isHeldByAgent(member: MemberView, { nonVoting }: Outage): boolean {
+  const state = decodeReplicaState((key) => findMetadataValue(member.facts, key))
+  return awaitsStoreReport(member) && (nonVoting.has(member.hostId) || state === 'unconfirmed')
+}
+
 /** Returns at most one finding per store: the one that explains the others. */
 function checkConnections(
   record: RingRecord,
@@ -47,7 +59,9 @@ function checkConnections(
 ): Finding[] {
   const peers = new Map(ring.peers.map((peer) => [peer.hostId, peer]))
   // All findings get the same steps, so that they are shown as one problem.
-  const members = view.members.filter((member) => isLiveMember(member) && !isOutOfService(member))
+  const members = view.members.filter(
+    (member) => isLiveMember(member) && !isOutOfService(member) && !isHeldByAgent(member, outage),
+  )
   const downNames = [...findDownStores({ members })].flatMap(
     (id) => findRingMember(record, id)?.name ?? [],
   )

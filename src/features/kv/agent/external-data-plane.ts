@@ -170,7 +170,8 @@ export class ExternalDataPlane implements DataPlaneHooks {
   private publishStoreStatus(): void {
     const { connection } = this
     const unreachable = this.selectMembers(connection.progress.unreachable ?? [])
-    this.host.publish(STORE_STATUS_METADATA_KEY, encodeStoreStatus(connection.status, unreachable))
+    const status = encodeStoreStatus(connection.status, unreachable, connection.awaitsReport)
+    this.host.publish(STORE_STATUS_METADATA_KEY, status)
     if (connection.bytes !== undefined) this.loadReporter?.publishIfChanged(connection.bytes)
   }
 

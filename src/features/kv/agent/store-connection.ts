@@ -61,10 +61,18 @@ export class StoreConnection {
   }
 
   get status(): StoreStatus {
-    const isConnected = this.subscriptions > 0 && !this.isOutOfService
-    const isUp = isConnected && this.identity.id !== null && this.hasEpoch()
+    const isUp = this.isConnected && this.identity.id !== null && this.hasEpoch()
     const state = this.isRejected ? 'rejected' : isUp ? 'up' : 'down'
     return { state, address: this.identity.address }
+  }
+
+  /** Whether the store counts as down only because no report of its ID and epoch was accepted. */
+  get awaitsReport(): boolean {
+    return this.isConnected && this.status.state === 'down'
+  }
+
+  private get isConnected(): boolean {
+    return this.subscriptions > 0 && !this.isOutOfService
   }
 
   /** Counts the store as connected until the returned function is called. */

@@ -2,6 +2,7 @@
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { injectFault } from '../../../../simulations/engine/fault.ts'
 import { locateRow } from '../../../../simulations/swarm/ring/checkers/data-loss.ts'
+import { listHostFindings } from '../../../../simulations/swarm/ring/simulated-parts/virtual-agent.ts'
 import { assertDefined } from '../../../../src/base/assert.ts'
 import {
   CAUGHT_UP_METADATA_KEY,
@@ -59,6 +60,18 @@ test.each(['down', 'rejected'] as const)(
     expectStatus(ring, 'n1', 'up')
   },
 )
+
+test('the store of a voter with a stale disk is reported as down only once it stops', async () => {
+  const ring = await AssembledRing.start({ ...EXTERNAL, initialSize: 3 })
+  const reports = (code: string): boolean =>
+    listHostFindings(ring.host('n1')).some((each) => each.code === code)
+  injectFault(ring.world, { kind: 'restart', nodes: ['n2'], disk: 'old' })
+  await ring.until(() => reports('voter.mute') && getPlane(ring, 'n2').connection.awaitsReport)
+  await ring.until(() => !reports('store.down'))
+  stopStore(ring, 'n2', 'down')
+  await ring.until(() => reports('store.down'))
+  expect(reports('voter.mute')).toBe(true)
+})
 
 test('a store whose storage hangs confirms no stop, and counts as down until it answers', async () => {
   const ring = await AssembledRing.start({ ...EXTERNAL, initialSize: 1 })
