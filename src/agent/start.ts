@@ -52,7 +52,6 @@ import { checkApiExposure } from './health/unauthenticated-api.ts'
 import {
   checkStandby,
   checkBootstrapHasTokens,
-  ensureKeyring,
   hasBootstrapOptions,
   isSelfAddressed,
   observeJoinToken,
@@ -70,9 +69,10 @@ import {
 import { usesSeries, withFreeDataDirectory } from './joining/local-directories.ts'
 import { LocalPeers, usesDefaultBind, withFreePort } from './joining/local-discovery.ts'
 import { identifyApplication, readLocalIdentity } from './joining/local-identity.ts'
-import { checkNotRefused, type Observer } from './joining/obstacle.ts'
+import { checkNotRefused, type Observer } from './joining/observation.ts'
 import { checkNoOtherRing } from './joining/other-rings.ts'
 import { PredecessorWait } from './joining/predecessor.ts'
+import { ensureKeyring } from './joining/startup-keyring.ts'
 import { LoadedFeatures } from './loaded-features.ts'
 import { createLocalNode } from './local-node.ts'
 import { resolveInternalAddress, splitValidAddress } from './net/advertised-address.ts'

@@ -26,13 +26,13 @@ import { observeNewOffline } from '../agent/joining/former-ring.ts'
 import {
   checkStandby,
   checkBootstrapHasTokens,
-  ensureKeyring,
   hasBootstrapOptions,
   resolveBootstrapOptions,
   type BootstrapOptions,
 } from '../agent/joining/bootstrap-options.ts'
 import { checkHasKey } from '../agent/joining/key-checks.ts'
-import { checkNotRefused } from '../agent/joining/obstacle.ts'
+import { checkNotRefused } from '../agent/joining/observation.ts'
+import { ensureKeyring } from '../agent/joining/startup-keyring.ts'
 import { LoadedFeatures } from '../agent/loaded-features.ts'
 import { checkApplicationIsUsed } from '../agent/start.ts'
 import { errorMessage } from '../base/error-details.ts'

@@ -5,7 +5,7 @@ import { command, msg, setting } from '../../base/message.ts'
 import { judgeBootstrap } from '../../cluster/bootstrap-verdict.ts'
 import type { BootstrapCommand } from '../../cluster/ring-command.ts'
 import { isLiveMember } from '../../gossip/member-status.ts'
-import { createObstacle, type Obstacle } from '../joining/obstacle.ts'
+import { createObstacle, type Obstacle } from '../joining/observation.ts'
 import { monotonic } from '../system/clock.ts'
 import type { ApiSources } from './sources.ts'
 

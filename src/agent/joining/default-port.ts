@@ -8,7 +8,7 @@ import { PLAINTEXT_CIPHER } from '../net/transport-cipher.ts'
 import { hasMark } from './cluster-mark.ts'
 import type { LocalPeers } from './local-discovery.ts'
 import { identifyApplication, isNamed } from './local-identity.ts'
-import { createObstacle, type Obstacle } from './obstacle.ts'
+import { createObstacle, type Obstacle } from './observation.ts'
 
 interface ProbeDeps {
   /** This agent's own address. */

@@ -27,7 +27,7 @@ import type { AgentTransport } from '../net/transport.ts'
 import { deferred, within } from '../system/deferred.ts'
 import { filterAsync } from '../system/filter-async.ts'
 import { usesDefaultBind } from './local-discovery.ts'
-import { createObstacle, type Observer, type Obstacle } from './obstacle.ts'
+import { createObstacle, type Observer, type Obstacle } from './observation.ts'
 
 /** Enough for several probes: a cluster contacts a down member four times per second (`reconnectRate`). */
 const LISTEN_WINDOW_MS: Millis = 1500

@@ -9,15 +9,13 @@ import {
   areOneApplication,
   areOneProgram,
   haveMet,
-  isOlder,
   isUncertainJoin,
   mayBeSameApplication,
   selectPeers,
   yieldsTo,
-  type LocalIdentity,
-  type Registration,
-} from './local-identity.ts'
-import { createObstacle, type Obstacle } from './obstacle.ts'
+} from './likeness.ts'
+import { isOlder, type LocalIdentity, type Registration } from './local-identity.ts'
+import { createObstacle, type Obstacle } from './observation.ts'
 
 const GIVE_UP_RING = 'If you no longer need that ring and its rows, move its data directories away'
 const KEEP_APART = msg`For a separate ring, as in a test, give this agent its own ${setting('cluster', 'NAME')}`

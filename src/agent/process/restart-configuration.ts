@@ -3,7 +3,7 @@ import { joinAddress } from '../../base/address.ts'
 import type { Address } from '../../base/machine.ts'
 import type { Configuration } from '../configuration/configuration.ts'
 import type { AddressMove } from '../health/address-watch.ts'
-import { createObstacle } from '../joining/obstacle.ts'
+import { createObstacle } from '../joining/observation.ts'
 import { splitValidAddress } from '../net/advertised-address.ts'
 
 const MAX_ADDED_SEEDS = 8

@@ -5,7 +5,7 @@ import { observeUnmetSeeds } from '../api/silent-seeds.ts'
 import type { ApiSources } from '../api/sources.ts'
 import { renderForOrigins } from '../configuration/origins.ts'
 import type { Host } from '../feature.ts'
-import type { Obstacle } from '../joining/obstacle.ts'
+import type { Obstacle } from '../joining/observation.ts'
 import type { AgentComponents } from './components.ts'
 
 /** Shorter than the time for which a node waits before it bootstraps. */

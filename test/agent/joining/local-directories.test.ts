@@ -10,7 +10,7 @@ import {
   describeLaterDirectory,
   withFreeDataDirectory,
 } from '../../../src/agent/joining/local-directories.ts'
-import type { Observer } from '../../../src/agent/joining/obstacle.ts'
+import type { Observer } from '../../../src/agent/joining/observation.ts'
 import { DEFAULT_CLUSTER_NAME } from '../../../src/gossip/identity.ts'
 import type { MessageText } from '../../../src/base/message.ts'
 

@@ -11,10 +11,9 @@ import { openEphemeralState } from '../../../src/agent/disk/data-directory.ts'
 import {
   isUncertainJoin,
   mayBeSameApplication,
-  readLocalIdentity,
   selectPeers,
-  type LocalIdentity,
-} from '../../../src/agent/joining/local-identity.ts'
+} from '../../../src/agent/joining/likeness.ts'
+import { readLocalIdentity, type LocalIdentity } from '../../../src/agent/joining/local-identity.ts'
 import { joinsIn060, joinsIn070 } from './released-discovery.ts'
 
 /** `release` is where the link `shop/current` points at the start. */

@@ -3,11 +3,8 @@
  * what an agent would see. The product chooses the directory, derives the facts and gives the verdict.
  */
 import { chooseDirectory, type Directory } from '../../../../src/agent/joining/local-directories.ts'
-import {
-  identifyProgram,
-  listMarkNames,
-  type Registration,
-} from '../../../../src/agent/joining/local-identity.ts'
+import { identifyProgram, listMarkNames } from '../../../../src/agent/joining/likeness.ts'
+import type { Registration } from '../../../../src/agent/joining/local-identity.ts'
 import * as neighbours from '../../../../src/agent/joining/neighbours.ts'
 import { judgeBootstrap, type FactKind } from '../../../../src/cluster/bootstrap-verdict.ts'
 import type { Account, Case, Program, Step } from './draw.ts'

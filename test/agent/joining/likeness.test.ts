@@ -1,12 +1,11 @@
 import { expect, test } from '@jest/globals'
 import {
-  findScript,
   listMarkNames,
   mayBeSameApplication,
   selectPeers,
   yieldsTo,
-  type LocalIdentity,
-} from '../../../src/agent/joining/local-identity.ts'
+} from '../../../src/agent/joining/likeness.ts'
+import { findScript, type LocalIdentity } from '../../../src/agent/joining/local-identity.ts'
 
 function createAgent(script: string, fields: Partial<LocalIdentity> = {}): LocalIdentity {
   return { cluster: 'murmuration', program: script, script, isNew: true, expect: 1, ...fields }
