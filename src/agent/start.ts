@@ -236,15 +236,15 @@ class AgentStartup {
       const deps = { encryption: loopbackEncryption, resolver, localHost: bound.host }
       await checkSeedsHaveLoopbackKey(configuration, deps)
     }
-    const observeObstacles =
+    const observeHost =
       opened.restoredRing.record === null
-        ? await this.watchObstacles(
+        ? await this.watchHost(
             { configuration, localPeers, address, transport, encryption },
             bootstrap,
           )
         : () => Promise.resolve([])
-    const obstacles = await observeObstacles()
-    checkNotRefused(configuration, obstacles)
+    const observations = await observeHost()
+    checkNotRefused(configuration, observations)
     if (localPeers?.doubt !== undefined) this.warnOfLocalPeers(configuration, localPeers.doubt)
     if (encryption !== undefined) transport.setCipher(encryption.cipher)
     await checkNoDuplicateInstance(configuration, opened, address, bound, transport)
@@ -282,8 +282,8 @@ class AgentStartup {
       encryption,
       access,
       api,
-      obstacles,
-      observeObstacles,
+      observations,
+      observeHost,
       localPeers,
       isTokenSelfAddressed: isSelfAddressed(bootstrap?.joinToken, [address, internalAddress]),
     })
@@ -407,8 +407,8 @@ class AgentStartup {
     return peers
   }
 
-  /** Returns the observer of all facts that the host of a node without a ring can find. */
-  private async watchObstacles(
+  /** Returns the observer of all that the host of a node without a ring can find. */
+  private async watchHost(
     parts: Pick<
       AgentComponents,
       'configuration' | 'localPeers' | 'address' | 'transport' | 'encryption'
@@ -417,17 +417,17 @@ class AgentStartup {
   ): Promise<Observer> {
     const { configuration, localPeers, address, transport, encryption } = parts
     const { new: isNew, seeds, expect } = configuration
-    const obstacles = observeJoinToken(bootstrap?.joinToken)
-    if (this.options.wasMember === true) obstacles.push(WAS_MEMBER)
+    const observations = observeJoinToken(bootstrap?.joinToken)
+    if (this.options.wasMember === true) observations.push(WAS_MEMBER)
     const localHost = transport.bound.host
     if (isNew) {
-      obstacles.push(...(await observeRingTraffic(configuration, transport, encryption?.cipher)))
-      obstacles.push(...(await observeNewOffline(configuration, address, this.log)))
+      observations.push(...(await observeRingTraffic(configuration, transport, encryption?.cipher)))
+      observations.push(...(await observeNewOffline(configuration, address, this.log)))
     }
     if (localPeers?.hasHome === false && isEmbedded(configuration) && expect > 0) {
       const warn = (text: MessageText): void => this.warnOfLocalPeers(configuration, text)
       const deps = { address, localHost, encryption, warn }
-      obstacles.push(...(await observeDefaultPort(configuration, localPeers, deps)))
+      observations.push(...(await observeDefaultPort(configuration, localPeers, deps)))
     }
     const observeMembers =
       seeds.length === 0
@@ -437,7 +437,7 @@ class AgentStartup {
       ...((await observeMembers?.()) ?? []),
       ...((await localPeers?.observe()) ?? []),
       ...(await this.observeSeries()),
-      ...obstacles,
+      ...observations,
     ]
   }
 

@@ -1,13 +1,13 @@
 /**
  * Decides whether an agent without a ring may bootstrap one. Two rings never merge, and both grant
- * the same locks. All other code only observes the facts below, or words the verdict's reason.
+ * the same locks. All other code only makes the observations below, or words the verdict's reason.
  */
 import type { AdvisedStep } from '../base/advice.ts'
 
 /** Who asks: `expect` 1, a higher `expect`, `new`, `cluster bootstrap`, or that with `--ignore-silent-seeds`. */
-export const INTENTS = ['alone', 'together', 'new', 'operator', 'override'] as const
+export const TRIGGERS = ['alone', 'together', 'new', 'operator', 'override'] as const
 
-export type BootstrapIntent = (typeof INTENTS)[number]
+export type BootstrapTrigger = (typeof TRIGGERS)[number]
 
 /** An agent that yields waits, and also withdraws its offer, so that its peers do not count on it. */
 type Action = 'pass' | 'wait' | 'yield' | 'refuse'
@@ -19,7 +19,7 @@ const diskRefuses = { disk: 'refuse', ephemeral: 'pass' } as const
 /** An ephemeral agent has no ring to return to, so the order of two starts must not end it. */
 const diskExits = { disk: 'refuse', ephemeral: 'yield' } as const
 
-/** What each fact means for each of `INTENTS`. The first one that does not pass is the reason. */
+/** What each observation means for each of `TRIGGERS`. The first one that does not pass is the reason. */
 // oxfmt-ignore
 const RULES = {
   /** `replace` names a member, so a ring exists. */
@@ -64,38 +64,42 @@ const RULES = {
   'unmet-seed':      [diskWaits, 'pass',    'pass',      'refuse', 'pass'],
 } as const satisfies Record<string, readonly [Rule, Rule, Rule, Rule, Rule]>
 
-export type FactKind = keyof typeof RULES
+export type ObservationKind = keyof typeof RULES
 
-export const FACT_KINDS = Object.keys(RULES).filter((key): key is FactKind => key in RULES)
+export const OBSERVATION_KINDS = Object.keys(RULES).filter(
+  (key): key is ObservationKind => key in RULES,
+)
 
-/** A fact that a node's host has observed, with its words. */
-export interface BootstrapFact {
-  readonly kind: FactKind
+/** An observation that a node's host has observed, with its words. */
+export interface BootstrapObservation {
+  readonly kind: ObservationKind
   /** A clause without a full stop. */
   readonly what: string
   /** The way out. */
   readonly steps: readonly AdvisedStep[]
 }
 
-export interface BootstrapVerdict<Fact> {
+export interface BootstrapVerdict<Observation> {
   readonly action: 'bootstrap' | 'wait' | 'refuse'
   /** Undefined if the action is `bootstrap`. */
-  readonly reason: Fact | undefined
+  readonly reason: Observation | undefined
   /** Whether other nodes may still count this one among their initial members. */
   readonly keepsOffer: boolean
 }
 
-export function judgeBootstrap<Fact extends { readonly kind: FactKind }>(
-  { intent, isEphemeral = false }: { intent: BootstrapIntent; isEphemeral?: boolean },
-  facts: readonly Fact[],
-): BootstrapVerdict<Fact> {
-  const getAction = ({ kind }: Fact): Action => {
-    const rule: Rule = RULES[kind][INTENTS.indexOf(intent)] ?? 'refuse'
+export function judgeBootstrap<Observation extends { readonly kind: ObservationKind }>(
+  { trigger, isEphemeral = false }: { trigger: BootstrapTrigger; isEphemeral?: boolean },
+  observations: readonly Observation[],
+): BootstrapVerdict<Observation> {
+  const getAction = ({ kind }: Observation): Action => {
+    const rule: Rule = RULES[kind][TRIGGERS.indexOf(trigger)] ?? 'refuse'
     return typeof rule === 'string' ? rule : rule[isEphemeral ? 'ephemeral' : 'disk']
   }
-  const obstacles = facts.filter((fact) => getAction(fact) !== 'pass')
-  const [reason] = obstacles.sort((a, b) => FACT_KINDS.indexOf(a.kind) - FACT_KINDS.indexOf(b.kind))
-  const keepsOffer = obstacles.every((fact) => getAction(fact) === 'wait')
+  const obstacles = observations.filter((observation) => getAction(observation) !== 'pass')
+  const [reason] = obstacles.sort(
+    (a, b) => OBSERVATION_KINDS.indexOf(a.kind) - OBSERVATION_KINDS.indexOf(b.kind),
+  )
+  const keepsOffer = obstacles.every((observation) => getAction(observation) === 'wait')
   if (reason === undefined) return { action: 'bootstrap', reason, keepsOffer }
   return { action: getAction(reason) === 'refuse' ? 'refuse' : 'wait', reason, keepsOffer }
 }

@@ -9,7 +9,7 @@ import { EPHEMERAL_METADATA_KEY } from '../base/metadata-keys.ts'
 import { manualStep, type AdvisedStep } from '../base/advice.ts'
 import { formatList } from '../base/format-list.ts'
 import { msg, remoteCommand, setting, type MessageText } from '../base/message.ts'
-import { judgeBootstrap, type BootstrapFact } from '../cluster/bootstrap-verdict.ts'
+import { judgeBootstrap, type BootstrapObservation } from '../cluster/bootstrap-verdict.ts'
 import { findRingMember } from '../cluster/record/record.ts'
 import { withoutGossipOnly } from '../gossip/gossip-only.ts'
 import type { HostId } from '../gossip/identity.ts'
@@ -134,7 +134,7 @@ export function explainMissingRing(
       ...seedSteps,
     ])
   const { bootstrap, bootstrapFacts = [], bootstrapWait } = ring
-  const explain = ({ kind, what, steps }: BootstrapFact): Finding =>
+  const explain = ({ kind, what, steps }: BootstrapObservation): Finding =>
     createFinding('ring.none', { obstacle: { kind, what } }, steps)
   if (bootstrapWait !== undefined && bootstrapWait.kind !== 'unmet-seed')
     return explain(bootstrapWait)
@@ -154,7 +154,7 @@ export function explainMissingRing(
     ])
   }
   if (silentSeed !== undefined) return createFinding('ring.none', { silentSeed }, seedSteps)
-  const { reason } = judgeBootstrap({ intent: 'operator' }, bootstrapFacts)
+  const { reason } = judgeBootstrap({ trigger: 'operator' }, bootstrapFacts)
   if (reason !== undefined) return explain(reason)
   const argv = ['murmur', 'cluster', 'bootstrap']
   // An agent without seeds cannot know whether its host was in a cluster before it lost its disk.

@@ -1,6 +1,6 @@
-/** Words the fact for which the verdict has refused an operator's bootstrap. */
-import type { BootstrapFact } from '../cluster/bootstrap-verdict.ts'
-import type { NodeFact } from '../cluster/changes/paxos/bootstrap.ts'
+/** Words the observation for which the verdict has refused an operator's bootstrap. */
+import type { BootstrapObservation } from '../cluster/bootstrap-verdict.ts'
+import type { NodeObservation } from '../cluster/changes/paxos/bootstrap.ts'
 import { rejectOperation } from '../cluster/plan/step.ts'
 import type { CommandRejection } from '../cluster/ring-command.ts'
 import type { GossipView } from '../gossip/view.ts'
@@ -8,7 +8,7 @@ import { checkNotJoined, createPendingBootstrapFinding } from './no-ring.ts'
 import type { RingView } from './ring-view.ts'
 
 export function describeRefusedBootstrap(
-  reason: BootstrapFact | NodeFact,
+  reason: BootstrapObservation | NodeObservation,
   view: GossipView,
   ring: RingView,
 ): CommandRejection {
@@ -33,6 +33,6 @@ export function describeRefusedBootstrap(
   }
 }
 
-function describeSecondRing({ what, steps }: Omit<BootstrapFact, 'kind'>): CommandRejection {
+function describeSecondRing({ what, steps }: Omit<BootstrapObservation, 'kind'>): CommandRejection {
   return { why: `cannot bootstrap a second ring: ${what}`, steps }
 }

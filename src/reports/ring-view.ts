@@ -25,7 +25,7 @@ import type {
   PendingStream,
 } from '../cluster/ring-event.ts'
 import type { BootstrapProgress } from './findings/ring-findings.ts'
-import type { BootstrapFact } from '../cluster/bootstrap-verdict.ts'
+import type { BootstrapObservation } from '../cluster/bootstrap-verdict.ts'
 
 export interface RingView {
   /** The current ring record, with the nodes' current names. Null until there is one. */
@@ -89,8 +89,8 @@ export interface RingView {
    */
   readonly bootstrap: BootstrapProgress | null
   /** What the host of a node without a ring has observed, and the fact for which the node waits. */
-  readonly bootstrapFacts?: readonly BootstrapFact[]
-  readonly bootstrapWait?: BootstrapFact | undefined
+  readonly bootstrapFacts?: readonly BootstrapObservation[]
+  readonly bootstrapWait?: BootstrapObservation | undefined
   /** Why the present nodes cannot bootstrap a ring, or null if nothing prevents it. */
   readonly obstacle: OperationRejection | null
   /** Streaming tasks that this node has been assigned and has not acknowledged. */
@@ -185,7 +185,7 @@ export function createRingView(
     drop: consensus.cleanup.getDroppable(current?.record) ?? null,
     cleanupWaitsFor: consensus.cleanup.waitsFor,
     bootstrap: current === null ? bootstrap.progress : null,
-    bootstrapFacts: current === null ? bootstrap.hostFacts : [],
+    bootstrapFacts: current === null ? bootstrap.hostObservations : [],
     bootstrapWait: current === null ? bootstrap.hostReason : undefined,
     obstacle: current === null ? (bootstrap.obstacle ?? null) : null,
     votedDigest: current === null ? (bootstrap.votedRecord?.digest ?? '') : '',

@@ -1,18 +1,18 @@
-/** Records the outcome of each fact for each intent, so that every change of the rule is deliberate. */
+/** Records the outcome of each observation for each trigger, so that every change of the rule is deliberate. */
 import { expect, test } from '@jest/globals'
 import {
-  FACT_KINDS,
-  INTENTS,
+  OBSERVATION_KINDS,
+  TRIGGERS,
   judgeBootstrap,
-  type FactKind,
+  type ObservationKind,
 } from '../../src/cluster/bootstrap-verdict.ts'
 
 /**
- * One letter for each of `INTENTS`: bootstrap, wait, yield (wait, and withdraw the offer) or refuse.
+ * One letter for each of `TRIGGERS`: bootstrap, wait, yield (wait, and withdraw the offer) or refuse.
  * After a slash come those for an ephemeral agent, if they differ. For 0.12.0, `w` stands for both ways
  * to wait, and a dot for a combination that no agent observed.
  */
-const OUTCOMES: Record<FactKind, { readonly in0120: string; readonly now: string }> = {
+const OUTCOMES: Record<ObservationKind, { readonly in0120: string; readonly now: string }> = {
   replace: { in0120: '..r..', now: 'bbrbb' },
   'standing-new': { in0120: '..r../..b..', now: 'bbrbb/bbbbb' },
   predecessor: { in0120: '..b..', now: 'bbwbb' },
@@ -35,24 +35,27 @@ const OUTCOMES: Record<FactKind, { readonly in0120: string; readonly now: string
   'unmet-seed': { in0120: 'wb.bb/bb.bb', now: 'wbbrb/bbbrb' },
 }
 
-const REQUESTS = INTENTS.flatMap((intent) =>
-  [false, true].map((isEphemeral) => ({ intent, isEphemeral })),
+const REQUESTS = TRIGGERS.flatMap((trigger) =>
+  [false, true].map((isEphemeral) => ({ trigger, isEphemeral })),
 )
 
-test.each(FACT_KINDS)('the fact %s has its recorded outcomes, and stops some bootstrap', (kind) => {
-  const [disk = '', ephemeral = disk] = OUTCOMES[kind].now.split('/')
-  const judge = (isEphemeral: boolean): string =>
-    INTENTS.map((intent) => {
-      const { action, keepsOffer } = judgeBootstrap({ intent, isEphemeral }, [{ kind }])
-      return action === 'wait' && !keepsOffer ? 'y' : action[0]
-    }).join('')
-  expect([judge(false), judge(true)]).toEqual([disk, ephemeral])
-  expect(disk).toMatch(/[wyr]/)
-})
+test.each(OBSERVATION_KINDS)(
+  'the observation %s has its recorded outcomes, and stops some bootstrap',
+  (kind) => {
+    const [disk = '', ephemeral = disk] = OUTCOMES[kind].now.split('/')
+    const judge = (isEphemeral: boolean): string =>
+      TRIGGERS.map((trigger) => {
+        const { action, keepsOffer } = judgeBootstrap({ trigger, isEphemeral }, [{ kind }])
+        return action === 'wait' && !keepsOffer ? 'y' : action[0]
+      }).join('')
+    expect([judge(false), judge(true)]).toEqual([disk, ephemeral])
+    expect(disk).toMatch(/[wyr]/)
+  },
+)
 
-test('a second fact never lifts a wait, a refusal or a withdrawn offer, in whichever order it comes', () => {
-  const facts = FACT_KINDS.map((kind) => ({ kind }))
-  const pairs = facts.flatMap((a) => facts.map((b) => ({ a, b })))
+test('a second observation never lifts a wait, a refusal or a withdrawn offer, in whichever order it comes', () => {
+  const observations = OBSERVATION_KINDS.map((kind) => ({ kind }))
+  const pairs = observations.flatMap((a) => observations.map((b) => ({ a, b })))
   const violations = REQUESTS.flatMap((request) =>
     pairs.filter(({ a, b }) => {
       const alone = judgeBootstrap(request, [a])
@@ -67,6 +70,6 @@ test('a second fact never lifts a wait, a refusal or a withdrawn offer, in which
   expect(violations).toEqual([])
 })
 
-test.each(REQUESTS)('without facts, %j bootstraps', (request) => {
+test.each(REQUESTS)('without observations, %j bootstraps', (request) => {
   expect(judgeBootstrap(request, [])).toEqual({ action: 'bootstrap', keepsOffer: true })
 })

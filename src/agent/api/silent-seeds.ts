@@ -5,7 +5,7 @@ import { command, msg, setting } from '../../base/message.ts'
 import { judgeBootstrap } from '../../cluster/bootstrap-verdict.ts'
 import type { BootstrapCommand } from '../../cluster/ring-command.ts'
 import { isLiveMember } from '../../gossip/member-status.ts'
-import { createObstacle, type Obstacle } from '../joining/observation.ts'
+import { createObservation, type HostObservation } from '../joining/observation.ts'
 import { monotonic } from '../system/clock.ts'
 import type { ApiSources } from './sources.ts'
 
@@ -16,17 +16,17 @@ const POLL_MS: Millis = 100
 type SeedSources = Pick<ApiSources, 'view' | 'listSeeds'>
 
 /** One seed that responds is not enough: two rebuilt hosts may be cut off together. */
-export function observeUnmetSeeds(sources: SeedSources): Obstacle[] {
+export function observeUnmetSeeds(sources: SeedSources): HostObservation[] {
   const silent = listSilentSeeds(sources)
   if (silent.length === 0) return []
   const what = `this agent has not met its ${silent.length === 1 ? 'seed' : 'seeds'} ${formatList(silent)}`
   const ifNew = msg`Only if this cluster never had a ring, run
     ${command('cluster bootstrap', '--ignore-silent-seeds')}, or start this agent once with
     ${setting('new')} and without ${setting('seeds')}`
-  return [createObstacle('unmet-seed', what, 'Start those agents', ifNew)]
+  return [createObservation('unmet-seed', what, 'Start those agents', ifNew)]
 }
 
-/** Adds the fact that the node cannot observe: only its host knows the names behind the seeds. */
+/** Adds what the node cannot observe: only its host knows the names behind the seeds. */
 export function withSilentSeeds(request: BootstrapCommand, sources: SeedSources): BootstrapCommand {
   const facts = observeUnmetSeeds(sources).map(({ kind, what, steps }) => ({
     kind,
@@ -43,7 +43,7 @@ export async function waitForSeeds(sources: ApiSources): Promise<void> {
     const { current, votedDigest, bootstrapFacts = [] } = sources.ring()
     if (current !== null || votedDigest !== '') return false
     const facts = [...bootstrapFacts, ...observeUnmetSeeds(sources)]
-    return judgeBootstrap({ intent: 'operator' }, facts).reason?.kind === 'unmet-seed'
+    return judgeBootstrap({ trigger: 'operator' }, facts).reason?.kind === 'unmet-seed'
   }
   while (isHeld() && monotonic() < deadline) if (!(await sources.scope.sleep(POLL_MS))) return
 }

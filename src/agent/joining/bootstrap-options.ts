@@ -17,7 +17,7 @@ import { OperatorError } from '../failure.ts'
 import { isBeyondLoopback } from '../health/unauthenticated-api.ts'
 import { isExplicitlySet } from '../configuration/origins.ts'
 import { checkApplicationHost } from './application-host.ts'
-import { createObstacle, findRefusal, type Obstacle } from './observation.ts'
+import { createObservation, findRefusal, type HostObservation } from './observation.ts'
 
 /**
  * The default for an agent with a key. Listening on all interfaces is safe, because traffic without
@@ -129,12 +129,12 @@ export async function resolveBootstrapOptions(requested: Configuration): Promise
   return { configuration, joinToken }
 }
 
-export function observeJoinToken(joinToken: JoinToken | undefined): Obstacle[] {
+export function observeJoinToken(joinToken: JoinToken | undefined): HostObservation[] {
   if (joinToken?.ring === undefined) return []
   const ifLost = msg`Only if that ring is lost for good, restart one agent with ${setting('new')} instead
     of ${setting('join')}, and the others with its new token`
   const what = 'the join token names a ring that this agent has not joined'
-  return [createObstacle('token', what, 'Make a member of that ring reachable', ifLost)]
+  return [createObservation('token', what, 'Make a member of that ring reachable', ifLost)]
 }
 
 /**

@@ -8,7 +8,7 @@ import { PLAINTEXT_CIPHER } from '../net/transport-cipher.ts'
 import { hasMark } from './cluster-mark.ts'
 import type { LocalPeers } from './local-discovery.ts'
 import { identifyApplication, isNamed } from './local-identity.ts'
-import { createObstacle, type Obstacle } from './observation.ts'
+import { createObservation, type HostObservation } from './observation.ts'
 
 interface ProbeDeps {
   /** This agent's own address. */
@@ -27,7 +27,7 @@ export async function observeDefaultPort(
   { bind, cluster }: Configuration,
   peers: LocalPeers,
   { address, localHost, encryption, warn }: ProbeDeps,
-): Promise<Obstacle[]> {
+): Promise<HostObservation[]> {
   if (address === bind || (await peers.isRegistered(bind))) return []
   const [handshake] = (await encryption?.probeSeeds([bind])) ?? []
   const hasOtherKey = handshake === 'rejected'
@@ -40,7 +40,7 @@ export async function observeDefaultPort(
   // An instance that started at the same time has registered by now.
   if (await peers.isRegistered(bind)) return []
   if (isInstance)
-    return [createObstacle('rival', `the agent at ${bind} may be another instance`, HOME_ADVICE)]
+    return [createObservation('rival', `the agent at ${bind} may be another instance`, HOME_ADVICE)]
   if (hasOtherKey && (isMarked === undefined || !isNamed({ cluster })))
     warn(
       msg`If the agent at ${bind} is another instance, both can hold the same lock. ${HOME_ADVICE}`,

@@ -27,7 +27,7 @@ import type { AgentTransport } from '../net/transport.ts'
 import { deferred, within } from '../system/deferred.ts'
 import { filterAsync } from '../system/filter-async.ts'
 import { usesDefaultBind } from './local-discovery.ts'
-import { createObstacle, type Observer, type Obstacle } from './observation.ts'
+import { createObservation, type Observer, type HostObservation } from './observation.ts'
 
 /** Enough for several probes: a cluster contacts a down member four times per second (`reconnectRate`). */
 const LISTEN_WINDOW_MS: Millis = 1500
@@ -49,13 +49,13 @@ export async function observeNewOffline(
   configuration: Configuration,
   address: Address,
   log?: Log,
-): Promise<Obstacle[]> {
+): Promise<HostObservation[]> {
   const { replace, origins, dataDir } = configuration
-  const found: Obstacle[] = []
+  const found: HostObservation[] = []
   if (replace !== '') {
     const what = msg`${setting('new')} starts an empty one, so there is no member for
       ${setting('replace', replace)} to replace`
-    found.push(createObstacle('replace', what, adviseRejoin(configuration)))
+    found.push(createObservation('replace', what, adviseRejoin(configuration)))
   }
   if (isStandingSetting(origins, 'new')) found.push(STANDING_NEW)
   // A node that left has handed over its data, and a sole member leaves no ring behind.
@@ -66,7 +66,7 @@ export async function observeNewOffline(
   if (old === undefined) return found
   const { others, ownKeys = false } = old.manifest
   const keyring = ownKeys ? getManagedKeyringPath(dataDir) : configuration.keyring
-  const obstacle = createObstacle(
+  const observation = createObservation(
     'former-ring',
     `this host, ${address}, already belongs to a cluster, as its old data directory ${old.path} shows`,
     msg`Restart this agent with ${setting('dataDir', old.path)} and without ${setting('new')}, which
@@ -75,15 +75,15 @@ export async function observeNewOffline(
     adviseRejoin({ ...configuration, keyring }, { peerAddresses: others ?? [] }),
     'To create a separate cluster, first move that directory out of its parent directory',
   )
-  if (others !== undefined) return [...found, obstacle]
+  if (others !== undefined) return [...found, observation]
   // The oldest manifests do not tell whether the node had peers.
   const warning = msg`${old.path} is an old data directory of this host: ${setting('new')} bootstraps
-    a separate ring. ${describeSteps(obstacle.steps)}`
-  if (log !== undefined) logMessage(log, 'warn', warning, obstacle.steps)
+    a separate ring. ${describeSteps(observation.steps)}`
+  if (log !== undefined) logMessage(log, 'warn', warning, observation.steps)
   return found
 }
 
-const STANDING_NEW = createObstacle(
+const STANDING_NEW = createObservation(
   'standing-new',
   msg`the data directory has none, and ${setting('new')} applies to every start, even after the loss
     of a disk`,
@@ -98,7 +98,7 @@ export async function observeRingTraffic(
   configuration: Configuration,
   transport: AgentTransport,
   cipher: TransportCipher | undefined,
-): Promise<Obstacle[]> {
+): Promise<HostObservation[]> {
   // No peer can know a randomly assigned port.
   if (splitValidAddress(configuration.bind)[1] === 0) return []
   const clusterIdentity = new ClusterIdentity(configuration.cluster)
@@ -120,10 +120,10 @@ export async function observeRingTraffic(
   const rejoin = adviseRejoin(configuration)
   // The lock release that is sent for a killed member comes from a port with no listener.
   if ((await probeTcpPort(sender)) !== 'open')
-    return [createObstacle('former-ring', what, 'Start an agent of that cluster first', rejoin)]
+    return [createObservation('former-ring', what, 'Start an agent of that cluster first', rejoin)]
   const stillContacted = msg`Agents with this address in ${setting('seeds')} or ${setting('join')} will
     keep contacting it: restart them without it, or give this agent another port`
-  return [createObstacle('former-member', what, rejoin, SEPARATE_CLUSTER, stillContacted)]
+  return [createObservation('former-member', what, rejoin, SEPARATE_CLUSTER, stillContacted)]
 }
 
 const SEPARATE_CLUSTER =
@@ -164,11 +164,11 @@ export async function watchFormerMembers(
 function describeFormerMember(
   { path, manifest, member }: FormerMember,
   configuration: Configuration,
-): Obstacle {
+): HostObservation {
   const { dataDir, keyring, cluster } = configuration
   const oldKeyring = manifest.ownKeys === true ? getManagedKeyringPath(dataDir) : keyring
   const args = [{ ...configuration, keyring: oldKeyring }, { peerAddresses: [member] }] as const
-  const obstacle = createObstacle(
+  const observation = createObservation(
     'former-member',
     `this host already belongs to a cluster, as the agent at ${member} shows`,
     // A running agent has tied its directory to the default cluster name, so that must go too.
@@ -178,7 +178,7 @@ function describeFormerMember(
     `${SEPARATE_CLUSTER}, and move ${shellQuote(path)} out of its parent directory`,
   )
   const evidence = { reason: 'empty-data-directory', member } as const
-  return { ...obstacle, finding: createFinding('node.outside', evidence, obstacle.steps) }
+  return { ...observation, finding: createFinding('node.outside', evidence, observation.steps) }
 }
 
 function isOfThisNode({ manifest }: OldDirectory, { cluster }: Configuration, address: Address) {

@@ -6,6 +6,34 @@
 import { sep } from 'node:path'
 import { isNamed, isPm2Container, type LocalIdentity } from './local-identity.ts'
 
+interface Sign {
+  readonly holds: (a: LocalIdentity, b: LocalIdentity) => boolean
+  /** They take each other as seeds, whatever they have stored. */
+  readonly joinsAlways: boolean
+  /** It leads an agent without a ring or stored peers to the other's ring. */
+  readonly joinsWhileNew: boolean
+  /** The later one is refused if their rings differ. */
+  readonly forbidsTwoRings: boolean
+}
+
+/** The signs that two agents with one cluster name belong together, and what follows from each. */
+// oxfmt-ignore
+const SIGNS: readonly Sign[] = [
+  { holds: haveMet,               joinsAlways: true,  joinsWhileNew: false, forbidsTwoRings: false },
+  { holds: haveSameScript,        joinsAlways: true,  joinsWhileNew: false, forbidsTwoRings: true },
+  { holds: declareOneApplication, joinsAlways: false, joinsWhileNew: true,  forbidsTwoRings: true },
+  { holds: areReleasesInOnePlace, joinsAlways: false, joinsWhileNew: true,  forbidsTwoRings: true },
+  { holds: shareNameUnderPm2,     joinsAlways: false, joinsWhileNew: true,  forbidsTwoRings: true },
+]
+
+function hasSign(
+  effect: Exclude<keyof Sign, 'holds'>,
+  a: LocalIdentity,
+  b: LocalIdentity,
+): boolean {
+  return SIGNS.some((sign) => sign[effect] && sign.holds(a, b))
+}
+
 /**
  * Returns those of the other agents that this one must take as seeds.
  *
@@ -25,19 +53,20 @@ export function selectPeers<T extends LocalIdentity>(self: LocalIdentity, all: r
     areEqual(ringId, other.ringId) ||
     (self.hasRing === true && other.isNew === true && other.expect === 0)
   return others.filter(
-    (other) => chosen.includes(other) || (areOneApplication(self, other) && belongsInRing(other)),
+    (other) =>
+      chosen.includes(other) || (declareOneApplication(self, other) && belongsInRing(other)),
   )
 }
 
 function chooseRing<T extends LocalIdentity>(self: LocalIdentity, others: readonly T[]): T[] {
-  const closest = others.filter((other) => areClose(self, other))
+  const closest = others.filter((other) => hasSign('joinsAlways', self, other))
   if (![self, ...closest].every(({ isNew }) => isNew)) return closest
-  const related = others.filter((other) => areAlike(self, other))
+  const related = others.filter((other) => hasSign('joinsWhileNew', self, other))
   const member = related.find(({ hasRing }) => hasRing)
   const chosen =
     member === undefined
       ? related.filter((other) => canBootstrapTogether(self, other))
-      : related.filter((other) => other.hasRing === true && areClose(member, other))
+      : related.filter((other) => other.hasRing === true && hasSign('joinsAlways', member, other))
   return others.filter((other) => closest.includes(other) || chosen.includes(other))
 }
 
@@ -73,7 +102,7 @@ function findOwnFile({ program, script = program }: LocalIdentity): string | und
 /** Whether a new instance of the one would join the other, so that they must not have two rings. */
 export function areOneProgram(a: LocalIdentity, b: LocalIdentity): boolean {
   if (a.cluster !== b.cluster) return false
-  if (findOwnFile(a) !== undefined) return haveSameScript(a, b) || areAlike(a, b)
+  if (findOwnFile(a) !== undefined) return hasSign('forbidsTwoRings', a, b)
   return listMarkNames(a).some((name) => listMarkNames(b).includes(name))
 }
 
@@ -92,15 +121,15 @@ export function identifyProgram(identity: LocalIdentity): string | undefined {
 export function isUncertainJoin(a: LocalIdentity, b: LocalIdentity): boolean {
   const isSameFile =
     a.script === b.script || (a.program === b.program && !isPm2Container(a.program))
-  const isIntended = (isSameFile || areOneApplication(a, b)) && a.directory === b.directory
+  const isIntended = (isSameFile || declareOneApplication(a, b)) && a.directory === b.directory
   return (a.isNew === true || b.isNew === true) && !isIntended
 }
 
 /** Whether the user may expect two agents that are not peers to be in one cluster. */
-export function mayBeSameApplication(a: LocalIdentity, b: LocalIdentity): boolean {
+export function areLookalikes(a: LocalIdentity, b: LocalIdentity): boolean {
   if (a.cluster !== b.cluster) return areEqual(a.application, b.application)
   // An agent that is still on its way into the ring is no sign of a split.
-  if (areOneApplication(a, b))
+  if (declareOneApplication(a, b))
     return a.hasRing === true || b.hasRing === true || !canBootstrapTogether(a, b)
   return (
     isNamed(a) ||
@@ -113,10 +142,6 @@ export function mayBeSameApplication(a: LocalIdentity, b: LocalIdentity): boolea
 /** With two values of `expect`, each side could bootstrap a ring of its own. */
 function canBootstrapTogether(a: LocalIdentity, b: LocalIdentity): boolean {
   return a.expect === b.expect || a.expect === 0 || b.expect === 0
-}
-
-function areClose(a: LocalIdentity, b: LocalIdentity): boolean {
-  return haveMet(a, b) || haveSameScript(a, b)
 }
 
 export function haveMet(a: LocalIdentity, b: LocalIdentity): boolean {
@@ -132,21 +157,19 @@ function haveSameScript(a: LocalIdentity, b: LocalIdentity): boolean {
   return (haveSameProgram || areEqual(a.script, b.script)) && !haveDifferentProjects(a, b)
 }
 
-/** Whether two agents run one application in one place, although their files or launchers differ. */
-function areAlike(a: LocalIdentity, b: LocalIdentity): boolean {
-  if (areOneApplication(a, b)) return true
-  if (isNamed(a)) return areAlikeIfNamed(a, b)
-  return areEqual(a.scriptId, b.scriptId) && areEqual(a.dataParent, b.dataParent)
+/** One script, although its files or launchers differ. Without a name, they must share data directories. */
+function areReleasesInOnePlace(a: LocalIdentity, b: LocalIdentity): boolean {
+  const isOnePlace = isNamed(a) ? areInOnePlace(a, b) : areEqual(a.dataParent, b.dataParent)
+  return areEqual(a.scriptId, b.scriptId) && isOnePlace
 }
 
 /** Under PM2, applications with several scripts rely on the name alone. */
-function areAlikeIfNamed(a: LocalIdentity, b: LocalIdentity): boolean {
-  if (a.program === b.program && isPm2Container(a.program)) return true
-  return areEqual(a.scriptId, b.scriptId) && areInOnePlace(a, b)
+function shareNameUnderPm2(a: LocalIdentity, b: LocalIdentity): boolean {
+  return isNamed(a) && a.program === b.program && isPm2Container(a.program)
 }
 
 /** The place counts too, because a staging copy with a disk would remain a voter. */
-export function areOneApplication(a: LocalIdentity, b: LocalIdentity): boolean {
+export function declareOneApplication(a: LocalIdentity, b: LocalIdentity): boolean {
   return areEqual(a.application, b.application) && areInOnePlace(a, b)
 }
 

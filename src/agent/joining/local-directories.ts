@@ -18,7 +18,7 @@ import { hasErrorCode, usesDefaultBind } from './local-discovery.ts'
 import { selectPeers } from './likeness.ts'
 import { isNamed, type LocalIdentity, type Registration } from './local-identity.ts'
 import { adviseOnLookalike, describeStoredRing, describeStoredRival } from './neighbours.ts'
-import type { Observer, Obstacle } from './observation.ts'
+import type { Observer, HostObservation } from './observation.ts'
 import { PredecessorWait } from './predecessor.ts'
 import { MAX_LOCAL_AGENTS, readRunning } from './registrations.ts'
 
@@ -114,7 +114,7 @@ export async function withFreeDataDirectory<T>(
  * Finds the rings beside a script's own series. The list in the user's directory may lack them: it can
  * be deleted.
  */
-async function findRivals(base: Configuration, self: LocalIdentity): Promise<Obstacle[]> {
+async function findRivals(base: Configuration, self: LocalIdentity): Promise<HostObservation[]> {
   const usual = isNamed(self) ? await readSeries(base, new Set()) : []
   return usual
     .filter(({ contents }) => contents === 'ring')

@@ -1,21 +1,21 @@
 /**
- * Derives the facts for the bootstrap verdict from what an agent sees of the others on its machine, and
+ * Derives the observations for the bootstrap verdict from what an agent sees of the others on its machine, and
  * words them. No guess tells a worker from a staging copy, so the way out is the user's choice.
  */
 import type { Address } from '../../base/machine.ts'
 import { msg, setting, type MessageText } from '../../base/message.ts'
 import {
   areInOnePlace,
-  areOneApplication,
+  declareOneApplication,
   areOneProgram,
   haveMet,
   isUncertainJoin,
-  mayBeSameApplication,
+  areLookalikes,
   selectPeers,
   yieldsTo,
 } from './likeness.ts'
 import { isOlder, type LocalIdentity, type Registration } from './local-identity.ts'
-import { createObstacle, type Obstacle } from './observation.ts'
+import { createObservation, type HostObservation } from './observation.ts'
 
 const GIVE_UP_RING = 'If you no longer need that ring and its rows, move its data directories away'
 const KEEP_APART = msg`For a separate ring, as in a test, give this agent its own ${setting('cluster', 'NAME')}`
@@ -31,7 +31,7 @@ export function sortNeighbours(self: Registration, running: readonly Registratio
         each.hasRing === true || (self.expect === 1 && isOlder(each, self) && yieldsTo(self, each)),
     ),
     /** The agents that are no peers, but may belong to this application. */
-    lookalikes: running.filter((each) => !peers.includes(each) && mayBeSameApplication(self, each)),
+    lookalikes: running.filter((each) => !peers.includes(each) && areLookalikes(self, each)),
   }
 }
 
@@ -40,7 +40,7 @@ export function describeRunning(
   self: Registration,
   running: readonly Registration[],
   isEmbedded: boolean,
-): Obstacle[] {
+): HostObservation[] {
   const { leaders, lookalikes } = sortNeighbours(self, running)
   // Of two programs that start together, only the younger gives way.
   const isRival = (each: Registration): boolean =>
@@ -50,12 +50,12 @@ export function describeRunning(
   return [
     ...leaders.map((each) =>
       each.hasRing === true
-        ? createObstacle('peer-ring', `${describeAgent(each)} has a ring`, ifHung)
-        : createObstacle('earlier-peer', `${describeAgent(each)} has started earlier`, ifHung),
+        ? createObservation('peer-ring', `${describeAgent(each)} has a ring`, ifHung)
+        : createObservation('earlier-peer', `${describeAgent(each)} has started earlier`, ifHung),
     ),
     ...(isEmbedded ? lookalikes.filter(isRival) : []).map((each) => {
       const what = `${describeAgent(each)} has the same cluster name`
-      return createObstacle('rival', what, adviseOnLookalike(self, each))
+      return createObservation('rival', what, adviseOnLookalike(self, each))
     }),
   ]
 }
@@ -101,13 +101,16 @@ export function describeHiddenRing(address: Address): OtherRing {
 }
 
 /** @param stored the last agent of each data directory that has a named ring */
-export function describeStored(self: LocalIdentity, stored: readonly Registration[]): Obstacle[] {
+export function describeStored(
+  self: LocalIdentity,
+  stored: readonly Registration[],
+): HostObservation[] {
   if (self.ephemeral === true) return []
   return stored.flatMap((other) => {
     if (other.cluster !== self.cluster) return []
     // A ring in the folder of an earlier release was left behind with that release.
     const isLeftBehind = other.dataParent !== undefined && other.directory !== self.directory
-    if (areOneApplication(self, other))
+    if (declareOneApplication(self, other))
       return isLeftBehind ? [] : describeStoredRing(other.dataDir, KEEP_APART)
     if (other.scriptId === self.scriptId || self.dataParent === undefined) return []
     return describeStoredRival(other.script, other.dataDir, adviseOnLookalike(self, other))
@@ -118,16 +121,16 @@ export function describeStoredRival(
   script: string | undefined,
   dataDir: string | undefined,
   advice: MessageText,
-): Obstacle {
+): HostObservation {
   const what = `${script} has a ring with the same cluster name in ${dataDir}`
-  return createObstacle('stored-rival', what, advice, GIVE_UP_RING)
+  return createObservation('stored-rival', what, advice, GIVE_UP_RING)
 }
 
 export function describeStoredRing(
   dataDir = 'the data directory of an earlier instance',
   ifUnrelated = msg`If another program holds that directory, give this script its own ${setting('dataDir')}`,
-): Obstacle {
-  return createObstacle(
+): HostObservation {
+  return createObservation(
     'stored-ring',
     `this application's ring may be in ${dataDir}, which no instance serves`,
     'Start the instance of that directory. If this one is to take its place, restart this one',
@@ -136,8 +139,8 @@ export function describeStoredRing(
   )
 }
 
-export function describeHiddenPeer(address: Address): Obstacle {
-  return createObstacle(
+export function describeHiddenPeer(address: Address): HostObservation {
+  return createObservation(
     'hidden-peer',
     `the agent at ${address} runs this program under another user or home directory, or ~/.murmur was deleted`,
     'Stop that agent, or run all instances under one user, with one writable home directory on this host',

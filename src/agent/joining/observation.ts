@@ -1,13 +1,13 @@
-/** A fact that may keep an agent from bootstrapping a ring, and the error if it refuses a start. */
+/** An observation that may keep an agent from bootstrapping a ring, and the error if it refuses a start. */
 import { createAdvice, type AdvisedStep } from '../../base/advice.ts'
 import { msg, type MessageText } from '../../base/message.ts'
-import { judgeBootstrap, type FactKind } from '../../cluster/bootstrap-verdict.ts'
+import { judgeBootstrap, type ObservationKind } from '../../cluster/bootstrap-verdict.ts'
 import type { Finding } from '../../reports/finding.ts'
 import type { Configuration } from '../configuration/configuration.ts'
 import { OperatorError } from '../failure.ts'
 
-export interface Obstacle {
-  readonly kind: FactKind
+export interface HostObservation {
+  readonly kind: ObservationKind
   /** A clause without a full stop. */
   readonly what: MessageText
   /** The way out. */
@@ -16,31 +16,31 @@ export interface Obstacle {
   readonly finding?: Finding
 }
 
-/** Returns the obstacles that hold now. Never rejects. */
-export type Observer = () => Promise<readonly Obstacle[]>
+/** Returns the observations that hold now. Never rejects. */
+export type Observer = () => Promise<readonly HostObservation[]>
 
-const CODE_BY_KIND: Partial<Record<FactKind, string>> = {
+const CODE_BY_KIND: Partial<Record<ObservationKind, string>> = {
   replace: 'new.replace',
   'standing-new': 'new.standing',
 }
 
-export function createObstacle(
-  kind: FactKind,
+export function createObservation(
+  kind: ObservationKind,
   what: MessageText,
   ...advice: readonly (AdvisedStep | MessageText)[]
-): Obstacle {
+): HostObservation {
   return { kind, what, steps: createAdvice(...advice).steps }
 }
 
-/** Returns the fact for which the verdict refuses the bootstrap that these settings ask for. */
-export function findRefusal<Fact extends { readonly kind: FactKind }>(
+/** Returns the observation for which the verdict refuses the bootstrap that these settings ask for. */
+export function findRefusal<Observation extends { readonly kind: ObservationKind }>(
   { new: isNew, expect, ephemeral }: Configuration,
-  facts: readonly Fact[],
-): Fact | undefined {
+  observations: readonly Observation[],
+): Observation | undefined {
   if (!isNew && expect === 0) return undefined
   const byExpect = expect === 1 ? 'alone' : 'together'
-  const request = { intent: isNew ? 'new' : byExpect, isEphemeral: ephemeral } as const
-  const { action, reason } = judgeBootstrap(request, facts)
+  const request = { trigger: isNew ? 'new' : byExpect, isEphemeral: ephemeral } as const
+  const { action, reason } = judgeBootstrap(request, observations)
   return action === 'refuse' ? reason : undefined
 }
 
@@ -51,9 +51,9 @@ export function findRefusal<Fact extends { readonly kind: FactKind }>(
  */
 export function checkNotRefused(
   configuration: Configuration,
-  obstacles: readonly Obstacle[],
+  observations: readonly HostObservation[],
 ): void {
-  const reason = findRefusal(configuration, obstacles)
+  const reason = findRefusal(configuration, observations)
   if (reason === undefined) return
   throw new OperatorError(
     CODE_BY_KIND[reason.kind] ?? (configuration.new ? 'new.again' : 'application.unclear'),

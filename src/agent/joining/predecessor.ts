@@ -14,7 +14,7 @@ import { machineClock } from '../system/clock.ts'
 import { claimMark } from './cluster-mark.ts'
 import { identifyProgram } from './likeness.ts'
 import { identifyApplication, readLocalIdentity } from './local-identity.ts'
-import { checkNotRefused, createObstacle } from './observation.ts'
+import { checkNotRefused, createObservation } from './observation.ts'
 import { ProgramClaim } from './program-claim.ts'
 import { isLasting } from './registrations.ts'
 
@@ -91,7 +91,7 @@ export class PredecessorWait {
       const what = `${agent} runs this script with this cluster name, but from another data directory`
       if (other.hasPeers) {
         const lasts = `${what}, and its ring has other members`
-        checkNotRefused(configuration, [createObstacle('former-ring', lasts, KEEP_DIRECTORY)])
+        checkNotRefused(configuration, [createObservation('former-ring', lasts, KEEP_DIRECTORY)])
       }
       await this.pause(what, 'cluster')
     }
@@ -106,8 +106,8 @@ export class PredecessorWait {
     const advice = msg`Stop that process. To add an instance to its cluster, give this one
       ${setting('join', 'FILE')} instead of ${setting('new')}. For a separate cluster, give it its
       own ${setting(separatedBy)}.`
-    const obstacle = createObstacle(mayStop ? 'predecessor' : 'occupied', what, advice)
-    checkNotRefused(this.configuration, [obstacle])
+    const observation = createObservation(mayStop ? 'predecessor' : 'occupied', what, advice)
+    checkNotRefused(this.configuration, [observation])
     if (!this.hasWarned) this.warn?.(msg`This agent waits, because ${what}. ${advice}`)
     this.hasWarned = true
     await sleep(POLL_MS)

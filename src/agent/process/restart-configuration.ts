@@ -3,12 +3,12 @@ import { joinAddress } from '../../base/address.ts'
 import type { Address } from '../../base/machine.ts'
 import type { Configuration } from '../configuration/configuration.ts'
 import type { AddressMove } from '../health/address-watch.ts'
-import { createObstacle } from '../joining/observation.ts'
+import { createObservation } from '../joining/observation.ts'
 import { splitValidAddress } from '../net/advertised-address.ts'
 
 const MAX_ADDED_SEEDS = 8
 
-export const WAS_MEMBER = createObstacle(
+export const WAS_MEMBER = createObservation(
   'was-member',
   'this agent was in a ring with others before its address changed',
   'If all of them are gone, restart this agent',

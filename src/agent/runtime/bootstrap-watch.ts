@@ -1,16 +1,16 @@
-/** Tells a node without a ring what its host observes, so that its verdict follows the facts. */
+/** Tells a node without a ring what its host observes, so that its verdict follows that. */
 import type { Millis } from '../../base/machine.ts'
 import { describeFinding } from '../../reports/finding.ts'
 import { observeUnmetSeeds } from '../api/silent-seeds.ts'
 import type { ApiSources } from '../api/sources.ts'
 import { renderForOrigins } from '../configuration/origins.ts'
 import type { Host } from '../feature.ts'
-import type { Obstacle } from '../joining/observation.ts'
+import type { HostObservation } from '../joining/observation.ts'
 import type { AgentComponents } from './components.ts'
 
 /** Shorter than the time for which a node waits before it bootstraps. */
 const POLL_INTERVAL_MS: Millis = 400
-/** An agent without `expect` may never get a ring, and needs the facts only for an operator. */
+/** An agent without `expect` may never get a ring, and observes only for an operator. */
 const IDLE_POLL_INTERVAL_MS: Millis = 2000
 /** Spares the warning to agents that start together. */
 const WARNING_DELAY_MS: Millis = 5000
@@ -19,7 +19,7 @@ const WARNING_DELAY_MS: Millis = 5000
 export function watchBootstrap(
   host: Pick<Host, 'scope' | 'node' | 'warn' | 'configuration' | 'findings'>,
   sources: ApiSources,
-  { obstacles, observeObstacles, localPeers }: AgentComponents,
+  { observations, observeHost, localPeers }: AgentComponents,
 ): void {
   const { scope, node, configuration, findings } = host
   const { origins, expect, ephemeral, seeds } = configuration
@@ -29,7 +29,7 @@ export function watchBootstrap(
   const watchesSeeds = expect === 1 && seeds.length > 0 && localPeers === undefined
   let reported = '[]'
   let hasFinding = false
-  const report = (observed: readonly Obstacle[]): void => {
+  const report = (observed: readonly HostObservation[]): void => {
     const finding = observed.find((each) => each.finding)?.finding
     if (finding !== undefined) findings.report(finding)
     else if (hasFinding) findings.clear('node.outside')
@@ -40,14 +40,14 @@ export function watchBootstrap(
     if (JSON.stringify(facts) !== reported) sources.command({ kind: 'holdBootstrap', facts })
     reported = JSON.stringify(facts)
   }
-  report(obstacles)
+  report(observations)
   if (reported === '[]' && localPeers === undefined) return
   const interval = expect === 0 ? IDLE_POLL_INTERVAL_MS : POLL_INTERVAL_MS
   const stopPolling = scope.every(interval, async () => {
     // An ephemeral node loses its record if it starts over.
     if (hasRing() && !ephemeral) stopPolling()
     if (hasRing()) return
-    const observed = await observeObstacles()
+    const observed = await observeHost()
     if (!scope.isClosed && !hasRing()) report(observed)
   })
   scope.after(WARNING_DELAY_MS, () => {

@@ -10,7 +10,7 @@ import type { OpenedDataDirectory } from '../disk/data-directory.ts'
 import type { Log } from '../events/log.ts'
 import type { Host, NodeMachine, TransportEncryption } from '../feature.ts'
 import type { LocalPeers } from '../joining/local-discovery.ts'
-import type { Observer, Obstacle } from '../joining/observation.ts'
+import type { Observer, HostObservation } from '../joining/observation.ts'
 import type { LoadedFeatures } from '../loaded-features.ts'
 import type { Resolver } from '../net/seeds.ts'
 import type { AgentTransport } from '../net/transport.ts'
@@ -71,8 +71,8 @@ export interface CoreComponents {
 /** The components that `start.ts` opens for a real process. */
 export interface AgentComponents extends CoreComponents {
   /** The facts for the bootstrap verdict at the start, and their observer. */
-  readonly obstacles: readonly Obstacle[]
-  readonly observeObstacles: Observer
+  readonly observations: readonly HostObservation[]
+  readonly observeHost: Observer
   /** Whether the join token names a ring, but only this agent's own address. */
   readonly isTokenSelfAddressed: boolean
   /** Set if the seeds come from local discovery, and not from the settings or a join token. */

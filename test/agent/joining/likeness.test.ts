@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals'
 import {
   listMarkNames,
-  mayBeSameApplication,
+  areLookalikes,
   selectPeers,
   yieldsTo,
 } from '../../../src/agent/joining/likeness.ts'
@@ -103,7 +103,7 @@ test.each(CASES)(
   (_, a, b, expected) => {
     const judge = (self: LocalIdentity, other: LocalIdentity): string => {
       if (selectPeers(self, [other]).length > 0) return 'peers'
-      return mayBeSameApplication(self, other) ? 'warned' : 'apart'
+      return areLookalikes(self, other) ? 'warned' : 'apart'
     }
     expect([judge(a, b), judge(b, a)]).toEqual([expected, expected])
   },

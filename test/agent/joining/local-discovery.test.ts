@@ -40,10 +40,10 @@ async function register(script: string, fields: Partial<LocalIdentity> = {}) {
   const options = { home: folder, address, defaultAddress: '127.0.0.1:1', isEmbedded: true }
   const local = await LocalPeers.discover(identity, options)
   agents.push(local)
-  const intent = identity.expect === 1 ? 'alone' : 'together'
+  const trigger = identity.expect === 1 ? 'alone' : 'together'
   /** Returns the kind of the verdict's reason, or `bootstrap`. */
   const judge = async () =>
-    judgeBootstrap({ intent }, await local.observe()).reason?.kind ?? 'bootstrap'
+    judgeBootstrap({ trigger }, await local.observe()).reason?.kind ?? 'bootstrap'
   return {
     address,
     seeds: local.seeds,

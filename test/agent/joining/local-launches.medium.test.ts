@@ -8,11 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { toConfiguration } from '../../../src/agent/configuration/configuration.ts'
 import { openEphemeralState } from '../../../src/agent/disk/data-directory.ts'
-import {
-  isUncertainJoin,
-  mayBeSameApplication,
-  selectPeers,
-} from '../../../src/agent/joining/likeness.ts'
+import { isUncertainJoin, areLookalikes, selectPeers } from '../../../src/agent/joining/likeness.ts'
 import { readLocalIdentity, type LocalIdentity } from '../../../src/agent/joining/local-identity.ts'
 import { joinsIn060, joinsIn070 } from './released-discovery.ts'
 
@@ -128,7 +124,7 @@ const isJoinedByName = (pair: Pair): boolean =>
   (areBoth(pair, isPm2) ||
     (pair.a.script === pair.b.script && areBoth(pair, ({ storage }) => storage === 'ephemeral')))
 const isWarned = ({ self, other, joins }: Pair): boolean =>
-  joins ? isUncertainJoin(self, other) : mayBeSameApplication(self, other)
+  joins ? isUncertainJoin(self, other) : areLookalikes(self, other)
 const getDirectory = ({ cwd, code }: Launch): string => (cwd === 'shop/current' ? code : cwd)
 const joinsAs = ({ self, other }: Pair, own?: string, others?: string): boolean =>
   selectPeers({ ...self, application: own }, [{ ...other, application: others }]).length > 0

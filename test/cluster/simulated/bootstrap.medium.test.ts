@@ -7,7 +7,7 @@ import { assertDefined } from '../../../src/base/assert.ts'
 import { Random } from '../../../src/base/random.ts'
 import { encodeRingMessage } from '../../../src/cluster/changes/wire/message.ts'
 import type { VirtualHost } from '../../../simulations/engine/host.ts'
-import { FACT_KINDS, judgeBootstrap } from '../../../src/cluster/bootstrap-verdict.ts'
+import { OBSERVATION_KINDS, judgeBootstrap } from '../../../src/cluster/bootstrap-verdict.ts'
 import { World } from '../../../simulations/engine/world.ts'
 import { sample } from '../../harness/soak.ts'
 import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
@@ -122,23 +122,26 @@ describe('ring bootstrap', () => {
     ])
   })
 
-  test.each(FACT_KINDS)('by an operator follows the verdict on %s, until the vote', (kind) => {
-    const facts = [{ kind, what: '', steps: [] }]
-    for (const ignoreSilentSeeds of [false, true])
-      for (const isLate of [false, true]) {
-        const world = new World({ seed: 1, tokens: 4 })
-        const host = nth(world.boot(1), 0)
-        world.run(100)
-        if (!isLate) world.sendCommand(host, { kind: 'holdBootstrap', facts })
-        world.sendCommand(host, { kind: 'found', ignoreSilentSeeds })
-        if (isLate) world.sendCommand(host, { kind: 'holdBootstrap', facts })
-        world.run(5000)
-        const intent = ignoreSilentSeeds ? 'override' : 'operator'
-        const isRefused = judgeBootstrap({ intent }, facts).action === 'refuse'
-        expect(getRingView(host).current === null).toBe(isRefused)
-        expect(findEvents(world, 'command.refused')).toHaveLength(Number(isRefused && !isLate))
-      }
-  })
+  test.each(OBSERVATION_KINDS)(
+    'by an operator follows the verdict on %s, until the vote',
+    (kind) => {
+      const facts = [{ kind, what: '', steps: [] }]
+      for (const ignoreSilentSeeds of [false, true])
+        for (const isLate of [false, true]) {
+          const world = new World({ seed: 1, tokens: 4 })
+          const host = nth(world.boot(1), 0)
+          world.run(100)
+          if (!isLate) world.sendCommand(host, { kind: 'holdBootstrap', facts })
+          world.sendCommand(host, { kind: 'found', ignoreSilentSeeds })
+          if (isLate) world.sendCommand(host, { kind: 'holdBootstrap', facts })
+          world.run(5000)
+          const trigger = ignoreSilentSeeds ? 'override' : 'operator'
+          const isRefused = judgeBootstrap({ trigger }, facts).action === 'refuse'
+          expect(getRingView(host).current === null).toBe(isRefused)
+          expect(findEvents(world, 'command.refused')).toHaveLength(Number(isRefused && !isLate))
+        }
+    },
+  )
 
   test('by an operator is refused beside a member that has a ring', () => {
     const world = new World({ seed: 1, expect: 2 })

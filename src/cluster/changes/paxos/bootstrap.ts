@@ -12,6 +12,7 @@
 import { NEVER, type Millis, type Ticket } from '../../../base/machine.ts'
 import { getBackoffFactor } from '../../../base/timers.ts'
 import type { HostId } from '../../../gossip/identity.ts'
+import { ownsTokens } from '../../../gossip/role.ts'
 import { WIRE_NUMBER_LIMIT } from '../../../gossip/wire/member-update.ts'
 import {
   encodeBootstrapVote,
@@ -21,8 +22,8 @@ import {
 } from '../wire/durable-ring.ts'
 import {
   judgeBootstrap,
-  type BootstrapFact,
-  type BootstrapIntent,
+  type BootstrapObservation,
+  type BootstrapTrigger,
 } from '../../bootstrap-verdict.ts'
 import type { BootstrapCommand } from '../../ring-command.ts'
 import { createJoiningNode, type JoiningNode } from '../../change-request.ts'
@@ -59,8 +60,8 @@ interface PendingReply {
   readonly isGranted: boolean
 }
 
-/** A fact that the node observes itself. The reports have its words. */
-export interface NodeFact {
+/** An observation that the node observes itself. The reports have its words. */
+export interface NodeObservation {
   readonly kind: 'known-ring' | 'remembered-ring' | 'vote' | 'tie-breaker' | 'standby'
 }
 
@@ -72,11 +73,11 @@ export class RingBootstrap {
   /** How many nodes bootstrap the cluster; 0 if this node is not configured to bootstrap. */
   private expectedNodes: number
   /** Set once an operator has forced a bootstrap with the nodes that are up. */
-  private forcedBy: BootstrapIntent | undefined
+  private forcedBy: BootstrapTrigger | undefined
   /** The setting `expect`. */
   private readonly expect: number
   /** What the node's host has observed of rings that gossip has not seen. */
-  hostFacts: readonly BootstrapFact[] = []
+  hostObservations: readonly BootstrapObservation[] = []
   readonly evidence: RingEvidence
   private vote: BootstrapVote
   /**
@@ -142,9 +143,10 @@ export class RingBootstrap {
     return this.vote.value.record.members.some(isLost)
   }
 
-  /** Returns the fact for which the verdict refuses an operator's command, if there is one. */
-  findRefusal(command: BootstrapCommand): BootstrapFact | NodeFact | undefined {
-    return this.judge([...this.listFacts(), ...(command.facts ?? [])], getIntent(command)).reason
+  /** Returns the observation for which the verdict refuses an operator's command, if there is one. */
+  findRefusal(command: BootstrapCommand): BootstrapObservation | NodeObservation | undefined {
+    return this.judge([...this.listObservations(), ...(command.facts ?? [])], getTrigger(command))
+      .reason
   }
 
   /**
@@ -158,7 +160,7 @@ export class RingBootstrap {
     )
     const sizeRejection = checkFirstRecordSize(this.toJoiningNodes(initialMembers))
     if (sizeRejection !== undefined) return sizeRejection
-    this.forcedBy = getIntent(command)
+    this.forcedBy = getTrigger(command)
     this.expectedNodes = initialMembers.length
     this.membersFingerprint = ''
     return undefined
@@ -390,39 +392,43 @@ export class RingBootstrap {
 
   /** The `expect` that other nodes may count on: 0 while this node leaves the bootstrap to others. */
   get offeredExpect(): number {
-    return this.judge(this.hostFacts).keepsOffer ? this.expect : 0
+    return this.judge(this.hostObservations).keepsOffer ? this.expect : 0
   }
 
-  /** The host's fact for which this node's own bootstrap waits. */
-  get hostReason(): BootstrapFact | undefined {
+  /** The host's observation for which this node's own bootstrap waits. */
+  get hostReason(): BootstrapObservation | undefined {
     if (this.expectedNodes === 0) return undefined
-    return this.judge(this.hostFacts, this.forcedBy).reason
+    return this.judge(this.hostObservations, this.forcedBy).reason
   }
 
   private mayBootstrap(): boolean {
-    return this.judge(this.listFacts(), this.forcedBy).action === 'bootstrap'
+    return this.judge(this.listObservations(), this.forcedBy).action === 'bootstrap'
   }
 
-  private judge<Fact extends Pick<BootstrapFact, 'kind'>>(
-    facts: readonly Fact[],
-    intent: BootstrapIntent = this.expect === 1 ? 'alone' : 'together',
+  private judge<Observation extends Pick<BootstrapObservation, 'kind'>>(
+    observations: readonly Observation[],
+    trigger: BootstrapTrigger = this.expect === 1 ? 'alone' : 'together',
   ) {
-    return judgeBootstrap({ intent, isEphemeral: this.peers.isEphemeral(this.self) }, facts)
+    return judgeBootstrap({ trigger, isEphemeral: this.peers.isEphemeral(this.self) }, observations)
   }
 
-  private listFacts(): (BootstrapFact | NodeFact)[] {
+  private listObservations(): (BootstrapObservation | NodeObservation)[] {
     const { peers, evidence } = this
-    const facts: (BootstrapFact | NodeFact)[] = [...this.hostFacts, ...this.observeRole(this.self)]
+    const observations: (BootstrapObservation | NodeObservation)[] = [
+      ...this.hostObservations,
+      ...this.observeRole(this.self),
+    ]
     if ([...peers.listRecordHolders()].some(({ hostId }) => peers.isPresent(hostId)))
-      facts.push({ kind: 'known-ring' })
-    if (evidence.isRingDurable) facts.push({ kind: 'remembered-ring' })
-    if (this.vote.value !== null) facts.push({ kind: 'vote' })
-    return facts
+      observations.push({ kind: 'known-ring' })
+    if (evidence.isRingDurable) observations.push({ kind: 'remembered-ring' })
+    if (this.vote.value !== null) observations.push({ kind: 'vote' })
+    return observations
   }
 
   /** To this class, a gossip-only member is a tie-breaker too. */
-  private observeRole(hostId: HostId): NodeFact[] {
-    if (this.peers.identity(hostId)?.tokenCount === 0) return [{ kind: 'tie-breaker' }]
+  private observeRole(hostId: HostId): NodeObservation[] {
+    const identity = this.peers.identity(hostId)
+    if (identity !== undefined && !ownsTokens(identity)) return [{ kind: 'tie-breaker' }]
     return this.peers.hasStandbySetting(hostId) ? [{ kind: 'standby' }] : []
   }
 
@@ -472,6 +478,6 @@ export class RingBootstrap {
   }
 }
 
-function getIntent({ ignoreSilentSeeds }: BootstrapCommand): BootstrapIntent {
+function getTrigger({ ignoreSilentSeeds }: BootstrapCommand): BootstrapTrigger {
   return ignoreSilentSeeds === true ? 'override' : 'operator'
 }

@@ -6,7 +6,7 @@ import { chooseDirectory, type Directory } from '../../../../src/agent/joining/l
 import { identifyProgram, listMarkNames } from '../../../../src/agent/joining/likeness.ts'
 import type { Registration } from '../../../../src/agent/joining/local-identity.ts'
 import * as neighbours from '../../../../src/agent/joining/neighbours.ts'
-import { judgeBootstrap, type FactKind } from '../../../../src/cluster/bootstrap-verdict.ts'
+import { judgeBootstrap, type ObservationKind } from '../../../../src/cluster/bootstrap-verdict.ts'
 import type { Account, Case, Program, Step } from './draw.ts'
 
 interface Disk {
@@ -33,7 +33,7 @@ export interface Process {
   isRefused?: boolean
   keepsOffer?: boolean
   seeds: Process[]
-  readonly lasting: FactKind[]
+  readonly lasting: ObservationKind[]
   readonly awaited: Set<string>
   isOwnRingStored?: () => boolean
 }
@@ -42,7 +42,7 @@ export interface Process {
  * A fact that the agents do not observe, that those with a disk never take over a bootstrap, or that
  * they ignore the other ring of an instance that is registered or hidden.
  */
-export type Defect = FactKind | 'no inheritance' | 'other ring' | 'hidden ring' | 'no claim'
+export type Defect = ObservationKind | 'no inheritance' | 'other ring' | 'hidden ring' | 'no claim'
 
 const SERIES_LENGTH = 12
 const SETTLING_ROUNDS = 6
@@ -322,7 +322,7 @@ export class Machines {
     return { running, leaders, peers: visible.filter(({ self }) => peers.includes(self)) }
   }
 
-  private observe(target: Process): FactKind[] {
+  private observe(target: Process): ObservationKind[] {
     const { program, account, self, awaited, lasting } = target
     if (program.seeds !== undefined) {
       const isUnmet = program.seeds !== 'none' && this.listReachable(target).length === 0
@@ -352,14 +352,18 @@ export class Machines {
     ]
   }
 
-  private judge(target: Process, kinds: readonly FactKind[], operator?: 'operator' | 'override') {
+  private judge(
+    target: Process,
+    kinds: readonly ObservationKind[],
+    operator?: 'operator' | 'override',
+  ) {
     const isOperator = operator !== undefined
     const { isNew, expect, ephemeral: isEphemeral } = target.program
     if (!isOperator && isNew !== true && expect === 0) return 'wait'
     const byExpect = expect === 1 ? 'alone' : 'together'
     const own = isNew === true ? 'new' : byExpect
     const facts = kinds.flatMap((kind) => (kind === this.defect ? [] : { kind }))
-    const verdict = judgeBootstrap({ intent: operator ?? own, isEphemeral }, facts)
+    const verdict = judgeBootstrap({ trigger: operator ?? own, isEphemeral }, facts)
     this.reasons.add(verdict.reason?.kind ?? 'none')
     if (!isOperator) Object.assign(target, { ...verdict, reason: verdict.reason?.kind })
     return verdict.action
@@ -389,14 +393,14 @@ export class Machines {
       this.bootstrap([target, ...partners.slice(0, needed)])
   }
 
-  private bootstrapByOperator(target: Process, intent: 'operator' | 'override'): void {
+  private bootstrapByOperator(target: Process, trigger: 'operator' | 'override'): void {
     if (target.phase !== 'running' || target.ring !== undefined || target.isPaused === true) return
     const reachable = this.listReachable(target)
     const facts = this.observe(target)
     const knowsRing = reachable.some(({ ring }) => ring !== undefined)
-    if (this.judge(target, knowsRing ? ['known-ring'] : facts, intent) !== 'bootstrap') return
+    if (this.judge(target, knowsRing ? ['known-ring'] : facts, trigger) !== 'bootstrap') return
     // An operator may pass over a silent instance, over a seed only on purpose, and never over a token.
-    const isSeedSilent = intent === 'operator' && facts.includes('unmet-seed')
+    const isSeedSilent = trigger === 'operator' && facts.includes('unmet-seed')
     if (!facts.includes('token') && !isSeedSilent) this.isExempt = true
     this.bootstrap([target, ...reachable])
     this.check(this)
