@@ -24,6 +24,7 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
     'reports/findings/lock-findings.ts',
     'reports/findings/security-findings.ts',
     'reports/member-settings.ts',
+    'reports/refused-bootstrap.ts',
     'reports/repair-metadata.ts',
     'reports/reason-json.ts',
     'reports/request-rate.ts',
@@ -117,6 +118,10 @@ const UNDECODABLE_VALUE: DirectedTest = [
   'cluster/simulated/full-record.medium.test.ts',
   'although all voters accepted the value',
 ]
+const FORCED_BOOTSTRAP: DirectedTest = [
+  'cluster/simulated/bootstrap.medium.test.ts',
+  'succeeds with fewer nodes than expected',
+]
 const RECOVERY: DirectedTest = [
   'cluster/recovery.test.ts',
   'discards earlier movements and change requests',
@@ -163,10 +168,9 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
   [`${KV}/requests/replica.ts`]: { canServe: CAN_SERVE },
   // No scenario has a forced or contested bootstrap, or an offline recovery.
   'cluster/changes/paxos/bootstrap.ts': {
-    force: [
-      'cluster/simulated/bootstrap.medium.test.ts',
-      'succeeds with fewer nodes than expected',
-    ],
+    force: FORCED_BOOTSTRAP,
+    findRefusal: FORCED_BOOTSTRAP,
+    getTrigger: FORCED_BOOTSTRAP,
     handleRejection: [
       'cluster/simulated/bootstrap.medium.test.ts',
       'as soon as one node rejects the record',
