@@ -36,6 +36,8 @@ export class Lease {
   /** When the lease expires unless it is renewed; 0 until a majority has acknowledged a renewal. */
   expiresAt: Millis = 0
   endedAt: Millis = 0
+  /** Renewals from before this time are older than their timestamps show, and do not count. */
+  shortenedAt: Millis = 0
   /**
    * For each voter, the send time of the newest renewal that it acknowledged; bounded by the
    * voters.
@@ -99,6 +101,15 @@ export class Lease {
     this.voters = voters
     this.acknowledgedAt = new Map()
     if (this.renewAt !== NEVER) this.renewAt = Math.max(now, this.opensAt)
+  }
+
+  /** Counts time that the clock may have missed. The next renewal restores the whole lease. */
+  shorten(by: Millis, now: Millis): void {
+    // At 0, the lease would count as not yet open, and its locks would never be lost.
+    if (this.isOpen) this.expiresAt = Math.max(this.expiresAt - by, Number.MIN_VALUE)
+    this.shortenedAt = now
+    // A millisecond later, because a renewal's timestamp is rounded down.
+    this.reconfigure(this.voters, now + 1)
   }
 
   /**

@@ -70,6 +70,8 @@ export type LockCommand =
     }
   /** Fetches each voter's state of one lock. */
   | { readonly kind: 'lock.look'; readonly query: number; readonly name: string }
+  /** The agent's clock may have missed this much time. Its own lease ends that much earlier. */
+  | { readonly kind: 'lock.shorten'; readonly by: Millis }
   /** The agent is shutting down: its locks are released at once, and it requests no more. */
   | { readonly kind: 'lock.end' }
 

@@ -307,6 +307,9 @@ export class Locks {
       case 'lock.read':
       case 'lock.write':
         return this.valueRegisters.command(command, now)
+      case 'lock.shorten':
+        this.proposer.shortenLease(command.by, now)
+        return undefined
       case 'lock.end':
         this.proposer.shutDown(now)
         return undefined

@@ -602,7 +602,7 @@ export class LockProposer {
 
   private handleRenewed(from: HostId, body: LockBodyByKind<'renewed'>, now: Millis): void {
     // The locks of an earlier session are already lost, so there is nothing to release for it.
-    if (!isSameId(body.session, this.lease.id)) return
+    if (!isSameId(body.session, this.lease.id) || body.sentAt < this.lease.shortenedAt) return
     if (this.lease.handleRenewed(from, body.sentAt, now))
       for (const attempt of this.attempts.values())
         if (attempt.phase === 'paused') this.prepare(attempt, now)
@@ -636,6 +636,10 @@ export class LockProposer {
    */
   expireLease(now: Millis): void {
     if (this.lease.hasExpired(now)) this.loseAllLocks('silence', now)
+  }
+
+  shortenLease(by: Millis, now: Millis): void {
+    this.lease.shorten(by, now)
   }
 
   private loseAllLocks(why: LockLossReason, now: Millis): void {

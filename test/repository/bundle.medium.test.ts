@@ -124,7 +124,7 @@ describe('the bundle', () => {
   })
 })
 
-test('the bundle of /gossip imports no package or HTTP module, and files only for the loopback key and the uptime', async () => {
+test('the bundle of /gossip imports no package or HTTP module, and files only for the loopback key', async () => {
   const { metafile } = await build({ ...gossipEntryOptions(), metafile: true })
   const inputs = Object.keys(metafile.inputs)
   expect(inputs).toContain('builtin:node:dgram')
@@ -132,7 +132,7 @@ test('the bundle of /gossip imports no package or HTTP module, and files only fo
   const usingFiles = inputs.filter((name) =>
     metafile.inputs[name]?.imports.some(({ path }) => path.startsWith('builtin:node:fs')),
   )
-  const names = ['disk/loopback-key', 'disk/private-files', 'disk/user-directory', 'system/uptime']
+  const names = ['disk/loopback-key', 'disk/private-files', 'disk/user-directory']
   expect(usingFiles.toSorted()).toEqual(names.map((name) => `src/agent/${name}.ts`))
   expect(inputs.filter((path) => !/^(src\/|builtin:)/.test(path))).toEqual([])
 })

@@ -4,17 +4,25 @@
  */
 // oxlint-disable murmur/scoped -- scopes are built on these timers
 import type { Millis, MonotonicMillis, WallMillis } from '../../base/machine.ts'
-import { SuspendCounter } from '../../base/suspend-counter.ts'
 import { MAX_TIMER_MS, type ScheduleTimer, type ServiceClock } from '../../base/timers.ts'
-import { createUptimeReader } from './uptime.ts'
+import { getLibc } from './libc.ts'
+import { createSuspendReader } from './suspends.ts'
 
 /** The clocks and timers of an agent: the system's, or the simulator's. */
 export interface AgentClock extends ServiceClock {
   /** Epoch milliseconds. */
   wall(): WallMillis
+  /** Whether `now` stands still while the host is suspended. */
+  missesSuspends?(): boolean
 }
 
-const suspends = process.platform === 'linux' ? new SuspendCounter(createUptimeReader()) : undefined
+let suspends: { readonly read: (() => Millis) | undefined } | undefined
+
+/** Not created at load time, so that a program's own import of `node:ffi` comes first. */
+function getSuspendReader(): (() => Millis) | undefined {
+  suspends ??= { read: createSuspendReader((clockId) => getLibc()?.readClock(clockId) ?? NaN) }
+  return suspends.read
+}
 
 /**
  * Monotonic milliseconds, with microsecond resolution. Includes the time for which the host was
@@ -22,8 +30,8 @@ const suspends = process.platform === 'linux' ? new SuspendCounter(createUptimeR
  * include it on Linux, so they fire late after a suspend.
  */
 export function monotonic(): MonotonicMillis {
-  const now = performance.now()
-  return Math.round((now + (suspends?.count(now, wallTime()) ?? 0)) * 1000) / 1000
+  const suspendedMs = getSuspendReader()?.() ?? 0
+  return Math.round((suspendedMs + performance.now()) * 1000) / 1000
 }
 
 /** Epoch milliseconds. */
@@ -75,6 +83,7 @@ export const startTimer: ScheduleTimer = (delayMs, callback) => {
 export const machineClock: AgentClock = {
   now: monotonic,
   wall: wallTime,
+  missesSuspends: () => process.platform === 'linux' && getSuspendReader() === undefined,
   after: startTimer,
   sleep: (delayMs, stop) =>
     new Promise<void>((resolve) => {

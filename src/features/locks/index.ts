@@ -11,6 +11,7 @@ import { collectSelfReportedFindings } from '../../reports/findings-metadata.ts'
 import { createFencingFloorHandlers, fetchHighestToken } from './agent/fencing-floor.ts'
 import { HolderWatch } from './agent/holder-watch.ts'
 import { lead, type LeadOptions, type LeaderRun } from './agent/lead.ts'
+import { createLeaseAccess } from './agent/lease-access.ts'
 import { createLeaseWatch } from './agent/lease-watch.ts'
 import { createLostLockError, type LockHolder } from './agent/lock-error.ts'
 import { createLockHandlers, type LockRouteDeps } from './agent/lock-routes.ts'
@@ -111,8 +112,7 @@ function openLocks(host: Host): LocksState {
   const locks = new AgentLocks({
     scope,
     clock,
-    command: (command) => host.command(command),
-    heldUntil: () => node.locksHeldUntil,
+    ...createLeaseAccess(host),
     record: () => node.namedRecord?.record,
     explainNotJoined: () => host.explainNoRing(),
     explainGracePeriod: () =>

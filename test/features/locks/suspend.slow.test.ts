@@ -1,38 +1,55 @@
 /**
  * Tests a lock holder in a real process whose clocks move as they do on Linux. A suspend advances
- * the uptime and the wall clock, but neither the monotonic clock nor any timer.
+ * CLOCK_BOOTTIME and the wall clock, but neither the monotonic clock nor any timer.
  */
 import { beforeAll, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
 import { ensureBuilt } from '../../harness/built.ts'
 import { TEST_TIMEOUT_MS } from '../../harness/until.ts'
 
+const HOUR_MS = 3_600_000
+
+/** Prints what becomes of a lock after each move of the clocks in `MOVES`. */
 const PROGRAM = `
   import { once } from 'node:events'
   import { mkdtempSync, rmSync } from 'node:fs'
   import { syncBuiltinESMExports } from 'node:module'
   import os from 'node:os'
-  const ahead = { wall: 0, uptime: 0 }
-  const { now } = Date, { uptime } = os
+  const ahead = { wall: 0, uptime: 0, boot: 0 }
+  const { now } = Date, { uptime } = os, { getBuiltinModule } = process
   Date.now = () => now() + ahead.wall
   os.uptime = () => uptime() + ahead.uptime / 1000
   syncBuiltinESMExports()
+  const withBootTime = (ffi) => ({
+    dlopen(...args) {
+      const { functions } = ffi.dlopen(...args)
+      const clock_gettime = (id, time) => {
+        const result = functions.clock_gettime(id, time)
+        if (id === 7) time[0] += BigInt(ahead.boot / 1000)
+        return result
+      }
+      return { functions: { ...functions, clock_gettime } }
+    },
+  })
+  process.getBuiltinModule = (id) => (id === 'node:ffi' ? withBootTime : (it) => it)(getBuiltinModule(id))
+  const warnings = []
+  process.on('warning', ({ name }) => name === 'MurmurationWarning' || warnings.push(name))
 
   const { runAgent } = await import('murmuration-cluster')
   const dataDir = mkdtempSync(os.tmpdir() + '/murmur-suspend-')
   const settings = { bind: '127.0.0.1:0', api: 'off', dataDir, expect: 1, lockTtl: 60000 }
   const agent = await runAgent(settings)
-  const lock = await agent.lock('job')
-  ahead.wall += 3_600_000
-  await (await agent.lock('another job')).release()
-  const afterWallStep = { isLost: lock.signal.aborted, hasTimeLeft: lock.remainingMs() > 0 }
-  ahead.wall += 3_600_000
-  ahead.uptime += 3_600_000
-  const hasTimeLeft = lock.remainingMs() > 0
-  await once(lock.signal, 'abort')
-  const isGrantedAgain = (await agent.lock('job')).token > lock.token
-  const afterSuspend = { hasTimeLeft, code: lock.signal.reason.code, isGrantedAgain }
-  console.log(JSON.stringify({ afterWallStep, afterSuspend }))
+  process.emitWarning('of the application', 'ExperimentalWarning')
+  const outcomes = []
+  for (const move of JSON.parse(process.env.MOVES)) {
+    await using lock = await agent.lock('job')
+    for (const clock in move) ahead[clock] += move[clock]
+    if (lock.remainingMs() > 0) await (await agent.lock('another job')).release()
+    else await once(lock.signal, 'abort')
+    outcomes.push(lock.signal.reason?.code ?? 'held')
+  }
+  await agent.lock('job')
+  console.log(JSON.stringify({ outcomes, warnings }))
   await agent.stop('now')
   rmSync(dataDir, { recursive: true })`
 
@@ -40,12 +57,27 @@ const testOnLinux = process.platform === 'linux' ? test : test.skip
 
 beforeAll(ensureBuilt)
 
-testOnLinux('a suspend ends a lease at once, and a step of the wall clock does not', () => {
-  const options = { input: PROGRAM, encoding: 'utf8', timeout: TEST_TIMEOUT_MS } as const
-  const { status, stdout, stderr } = spawnSync(process.execPath, ['--input-type=module'], options)
+function run(flags: readonly string[], moves: readonly object[]): unknown {
+  const env = { ...process.env, MOVES: JSON.stringify(moves) }
+  const options = { input: PROGRAM, env, encoding: 'utf8', timeout: TEST_TIMEOUT_MS } as const
+  const args = [...flags, '--input-type=module']
+  const { status, stdout, stderr } = spawnSync(process.execPath, args, options)
   expect({ status, stderr }).toMatchObject({ status: 0 })
-  expect(JSON.parse(stdout)).toEqual({
-    afterWallStep: { isLost: false, hasTimeLeft: true },
-    afterSuspend: { hasTimeLeft: false, code: 'lock.lost', isGrantedAgain: true },
+  return JSON.parse(stdout)
+}
+
+testOnLinux('only a suspend that the kernel reports ends a lease, and it does so at once', () => {
+  const moves = [{ wall: HOUR_MS }, { wall: 50, uptime: HOUR_MS }, { boot: HOUR_MS }]
+  expect(run([], moves)).toEqual({
+    outcomes: ['held', 'held', 'lock.lost'],
+    warnings: ['ExperimentalWarning'],
+  })
+})
+
+testOnLinux('without node:ffi, a forward step of the wall clock counts against the lease', () => {
+  const moves = [{ wall: -HOUR_MS }, { wall: 1000 }, { wall: HOUR_MS }]
+  expect(run(['--no-experimental-ffi'], moves)).toEqual({
+    outcomes: ['held', 'held', 'lock.lost'],
+    warnings: ['ExperimentalWarning'],
   })
 })

@@ -353,6 +353,7 @@ test('every command of a node can be recorded', () => {
     'lock.look': { kind: 'lock.look', query: 2, name: 'nightly' },
     'lock.read': { kind: 'lock.read', query: 3, name: 'x', seen: 0, waits: true },
     'lock.write': { kind: 'lock.write', query: 4, name: 'x', after: 0, text: '{}' },
+    'lock.shorten': { kind: 'lock.shorten', by: 1.5 },
     'lock.end': { kind: 'lock.end' },
   } satisfies Record<NodeCommand['kind'], NodeCommand>
   for (const command of Object.values(commands)) expect(parseNodeCommand(command)).toBe(command)

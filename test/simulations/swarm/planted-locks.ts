@@ -285,8 +285,8 @@ export const lockBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'the clock of a lease does not count a suspend',
-    file: 'base/suspend-counter.ts',
-    right: `baseline.resolution) this.suspendedMs += increase`,
-    wrong: `baseline.resolution) this.suspendedMs = 0`,
+    file: 'base/wall-steps.ts',
+    right: `this.sum += Math.max(0, step)`,
+    wrong: `this.sum = 0`,
   },
 ]

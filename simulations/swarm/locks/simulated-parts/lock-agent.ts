@@ -37,13 +37,12 @@ type Effects = readonly Effect<LockEvent>[]
 
 export class LockAgent implements Machine<LockInput, LockEvent> {
   readonly locks: Locks
-  readonly clock: SuspendableClock
+  readonly clock = new SuspendableClock()
   private readonly options: LockAgentOptions
   private generation: number
 
   constructor(options: LockAgentOptions, now: Millis) {
     this.options = options
-    this.clock = new SuspendableClock(now)
     this.locks = new Locks(options, now)
     this.generation = options.generation
     this.locks.setGeneration(this.generation, now)
@@ -54,14 +53,14 @@ export class LockAgent implements Machine<LockInput, LockEvent> {
   }
 
   receive(from: Address, bytes: Uint8Array, _via: Channel, uptime: Millis): Effects {
-    const now = this.clock.read(uptime)
+    const now = this.readClock(uptime)
     if (this.locks.receive(from, bytes, now).kind === 'newer-configuration')
       this.options.onOutdatedConfiguration()
     return this.collectEffects(now)
   }
 
   command(command: LockInput, uptime: Millis): Effects {
-    const now = this.clock.read(uptime)
+    const now = this.readClock(uptime)
     if (command.kind === 'reconfigure')
       this.locks.reconfigure(command.configuration, now, this.options.ring)
     else if (command.kind === 'new generation') this.locks.setGeneration(++this.generation, now)
@@ -70,7 +69,7 @@ export class LockAgent implements Machine<LockInput, LockEvent> {
   }
 
   stored(ticket: Ticket, ok: boolean, uptime: Millis): Effects {
-    const now = this.clock.read(uptime)
+    const now = this.readClock(uptime)
     this.locks.stored(ticket, ok, now)
     return this.collectEffects(now)
   }
@@ -81,8 +80,16 @@ export class LockAgent implements Machine<LockInput, LockEvent> {
   }
 
   wake(uptime: Millis): Effects {
-    const now = this.clock.read(uptime)
+    const now = this.readClock(uptime)
     return this.collectEffects(now)
+  }
+
+  /** Returns the agent's time, after it has shortened its lease by the steps of its wall clock. */
+  readClock(uptime: Millis): Millis {
+    const now = this.clock.read(uptime)
+    const by = this.clock.takeSteps()
+    if (by > 0) this.locks.command({ kind: 'lock.shorten', by }, now)
+    return now
   }
 
   private collectEffects(now: Millis): Effects {
