@@ -91,7 +91,7 @@ describe('a command run under murmur lock', () => {
   test.each<[NodeJS.Signals, boolean]>([
     ['SIGTERM', false],
     ['SIGHUP', false],
-    ['SIGTERM', process.platform === 'linux'],
+    ['SIGTERM', true],
   ])(
     'receives %s together with its children (on a terminal: %s)',
     async (signal, isInputTerminal) => {
