@@ -37,7 +37,7 @@ const ApiFileSchema = v.object({
   startTime: v.optional(v.string()),
 })
 
-interface RunningApi extends v.InferOutput<typeof ApiFileSchema> {
+export interface RunningApi extends v.InferOutput<typeof ApiFileSchema> {
   /** The name of the agent's data directory, if the file is there. */
   readonly dataDir?: string
 }
@@ -65,14 +65,17 @@ export async function writeApiFile(
     .catch(() => undefined)
 }
 
-/** Returns the running agents of a working directory, as far as this user can read their files. */
-export function listRunningApis(directory: string): RunningApi[] {
+/**
+ * Returns the running agents of a working directory, as far as this user can read their files.
+ * @param userHome see `listUserDirectories`
+ */
+export function listRunningApis(directory: string, userHome?: string): RunningApi[] {
   const inDataDirs = listNames(directory)
     .filter(isUsualName)
     .flatMap((dataDir) =>
       readIfRunning(join(directory, dataDir, API_FILE)).map((api) => ({ ...api, dataDir })),
     )
-  const inHome = listUserDirectories()
+  const inHome = listUserDirectories(userHome)
     .map((home) => join(home, USER_FOLDER))
     .flatMap((folder) => listNames(folder).flatMap((name) => readIfRunning(join(folder, name))))
   return [...inDataDirs, ...inHome.filter((api) => isSamePath(api.directory, directory))]
@@ -93,7 +96,7 @@ function isUsualName(name: string): boolean {
 
 function isSamePath(real: string, path: string): boolean {
   try {
-    return real === realpathSync(path)
+    return real === path || real === realpathSync(path)
   } catch {
     return false
   }

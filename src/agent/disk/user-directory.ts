@@ -21,9 +21,13 @@ export async function openUserDirectory(): Promise<string | undefined> {
   return undefined
 }
 
-/** Returns those directories that `openUserDirectory` may have created for this user. Never throws. */
-export function listUserDirectories(): string[] {
-  return [getPathInHome, getTemporaryPath].flatMap((getPath) => {
+/**
+ * Returns those directories that `openUserDirectory` may have created for this user. Never throws.
+ * @param home this user's home, if the environment may name another
+ */
+export function listUserDirectories(home?: string): string[] {
+  const inOwnHome = home === undefined ? [] : [() => join(home, USER_DIRECTORY)]
+  return [...inOwnHome, getPathInHome, getTemporaryPath].flatMap((getPath) => {
     try {
       return statSync(getPath()).uid === process.geteuid?.() ? getPath() : []
     } catch {

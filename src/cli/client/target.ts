@@ -21,7 +21,7 @@ export function resolveTargetUrl(apiFlag: string | undefined, context: CommandCo
   const explicit = getExplicitApi(apiFlag, context.env)
   if (explicit !== '') return parseApiUrl(findLocalApi(explicit, context) ?? explicit)
   const first = findFirstRunning(context)
-  checkAgentHasNotMoved(context.cwd, first?.api)
+  checkAgentHasNotMoved(context, first?.api)
   if (first === undefined) return parseApiUrl(DEFAULT_API)
   if (context.err.terminal) {
     context.err.write(`Using ${first.name} (${first.api}) of the local cluster in ${LOCAL_DIR}.\n`)
