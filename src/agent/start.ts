@@ -520,7 +520,7 @@ async function openListeners(
   const servesTcp = [api?.address ?? '', configuration.consul].some(splitAddress)
   for (const feature of features.enabled)
     if (feature.listen !== undefined) features.setState(feature, await feature.listen(context))
-  if (servesTcp && wantsUserCheck(configuration)) logUserCheckLimits(startup.log)
+  if (servesTcp && wantsUserCheck(configuration)) void logUserCheckLimits(startup.log, scope.signal)
   return { access, api }
 }
 

@@ -1,7 +1,7 @@
 /**
  * Access to a TCP listener without a tokens file: root and the agent's user have all roles, and the
- * other users of the host only `read`. Only a request that needs more, or a response that holds a
- * private text (`private-texts.ts`), causes a lookup.
+ * other users of the host only `read`. On macOS, root is among the latter. Only a request that needs
+ * more, or a response that holds a private text (`private-texts.ts`), causes a lookup.
  */
 import type { Socket } from 'node:net'
 import { msg, setting } from '../../base/message.ts'
@@ -20,9 +20,13 @@ const OBSTACLES = {
     have only the role read. Set ${setting('tokensFile')}, or ${setting('api', 'unix:PATH')}.`,
   unmapped: msg`This agent runs as the user 65534 in a user namespace, where every unknown user has that
     ID too. So its own user has only the role read. Run it as another user, or set ${setting('tokensFile')}.`,
+  'no-lsof': msg`This agent cannot find its own connection with lsof, so even its own user has only the
+    role read. Set ${setting('tokensFile')}, or ${setting('api', 'unix:PATH')}.`,
+  'root-on-macos': msg`On macOS, an agent cannot tell root from other users, so all have only the role read.
+    Run it as another user, or set ${setting('tokensFile')} or ${setting('api', 'unix:PATH')}.`,
 }
 
-const ADVICE = msg`If that is the cluster that you mean, use sudo. Or change the settings of the agent, not those
+const ADVICE = msg`Or change the settings of the agent, not those
   of your command: give it API tokens (${setting('tokensFile')}), a Unix socket whose group you are in
   (${setting('api', 'unix:PATH')}), or ${setting('apiOpen')} if it cannot see your socket, as in some sandboxes.`
 
@@ -37,14 +41,21 @@ export function wantsUserCheck({ tokensFile, apiOpen }: Configuration): boolean 
 }
 
 export function canCheckUsers(): boolean {
-  return process.platform === 'linux'
+  return process.platform === 'linux' || process.platform === 'darwin'
 }
 
-/** Logs it if a TCP listener, which must be open, cannot tell the agent's user from others. */
-export function logUserCheckLimits(log: Log): void {
-  if (!canCheckUsers()) return logMessage(log, 'info', CANNOT_CHECK_USERS)
-  const obstacle = findLookupObstacle()
-  if (obstacle !== undefined) logMessage(log, 'warn', OBSTACLES[obstacle])
+/**
+ * Logs it if a TCP listener, which must be open, cannot tell the agent's user from others. Never rejects.
+ * A lookup that fails grants nothing, so no request waits for this.
+ */
+export async function logUserCheckLimits(log: Log, stopped?: AbortSignal): Promise<void> {
+  if (!canCheckUsers()) {
+    logMessage(log, 'info', CANNOT_CHECK_USERS)
+    return
+  }
+  const obstacle = await findLookupObstacle()
+  if (obstacle !== undefined && stopped?.aborted !== true)
+    logMessage(log, 'warn', OBSTACLES[obstacle])
 }
 
 /** Whether the caller is root or the agent's user. A promise only until its user is known. */
@@ -78,6 +89,11 @@ function startLookup(socket: Socket): Promise<number | undefined> {
 }
 
 export function otherUserResponse(role: AccessRole, cluster: string): HttpResponse {
-  const message = `This request requires the role ${role} in the cluster ${cluster}. Without API tokens, only root and the agent's user have it.`
-  return errorResponse(403, 'token.role', message, ADVICE)
+  const [holders, remedy] =
+    process.platform === 'darwin'
+      ? ["the agent's user has it, unless that is root", 'run the command as that user']
+      : ["root and the agent's user have it", 'use sudo']
+  const message = `This request requires the role ${role} in the cluster ${cluster}. Without API tokens, only ${holders}.`
+  const advice = msg`If that is the cluster that you mean, ${remedy}. ${ADVICE}`
+  return errorResponse(403, 'token.role', message, advice)
 }

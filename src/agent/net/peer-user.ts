@@ -1,9 +1,14 @@
-/** Finds the user at the other end of a TCP connection within this host, in Linux's socket tables. */
+/**
+ * Finds the user at the other end of a TCP connection within this host: in Linux's socket tables, or
+ * with `lsof` on macOS. There, it finds only this process's own user.
+ */
+import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import type { Socket } from 'node:net'
+import { connect, createServer, type Socket } from 'node:net'
 // oxlint-disable-next-line murmur/scoped -- all agents of a process share the scans
 import { setTimeout as sleep } from 'node:timers/promises'
 import { monotonic } from '../system/clock.ts'
+import { listConnections, type ConnectionEnds } from './lsof.ts'
 import { hasSocketOwners, readSocketOwners, type SocketOwner } from './proc-net.ts'
 
 /** ESTABLISHED, FIN_WAIT1 and FIN_WAIT2: a client may end its side after it has sent its request. */
@@ -36,10 +41,35 @@ export function findPeerUser(socket: Socket): Promise<number | undefined> {
   })
 }
 
+export type LookupObstacle = 'no-table' | 'unmapped' | 'no-lsof' | 'root-on-macos'
+
 /** Why no lookup can find this process's own user, if so. The process must have a TCP socket. */
-export function findLookupObstacle(): 'no-table' | 'unmapped' | undefined {
+export async function findLookupObstacle(): Promise<LookupObstacle | undefined> {
+  const user = process.geteuid?.() ?? 0
+  if (process.platform === 'darwin') {
+    if (user === 0) return 'root-on-macos'
+    return (await lookUpOwnConnection().catch(() => undefined)) === user ? undefined : 'no-lsof'
+  }
   if (!hasSocketOwners()) return 'no-table'
-  return isMapped(process.geteuid?.() ?? 0) ? undefined : 'unmapped'
+  return isMapped(user) ? undefined : 'unmapped'
+}
+
+async function lookUpOwnConnection(): Promise<number | undefined> {
+  const server = createServer().listen(0, '127.0.0.1').unref()
+  const sockets: Socket[] = []
+  const track = (socket: Socket): void => void sockets.push(socket.on('error', () => undefined))
+  try {
+    await once(server.on('connection', track), 'listening')
+    const address = server.address()
+    const client = connect(typeof address === 'object' ? (address?.port ?? 0) : 0, '127.0.0.1')
+    track(client)
+    await Promise.all([once(server, 'connection'), once(client, 'connect')])
+    const accepted = sockets.find(({ remotePort }) => remotePort === client.localPort)
+    return accepted && (await findPeerUser(accepted))
+  } finally {
+    for (const socket of sockets) socket.destroy()
+    server.close()
+  }
 }
 
 async function scanWhileWaiting(): Promise<void> {
@@ -48,13 +78,30 @@ async function scanWhileWaiting(): Promise<void> {
     const rest = nextScanAt - monotonic()
     if (rest > 0) await sleep(rest)
     const startedAt = monotonic()
-    // A dual-stack client of an IPv4 address, such as Java's, is in the table of IPv6.
-    for (const lookup of await scan('tcp6', await scan('tcp', waiting.splice(0))))
-      if (++lookup.scans < SCANS_PER_LOOKUP && isConnected(lookup.socket)) waiting.push(lookup)
-      else lookup.resolve(undefined)
+    await (process.platform === 'darwin' ? askLsof : scanTables)(waiting.splice(0))
     nextScanAt = monotonic() + (monotonic() - startedAt)
   }
   isScanning = false
+}
+
+/**
+ * `lsof` names the user of a process that has the socket open, and not the one who has created it. So
+ * root is never found: anybody can pass a socket to a setuid program.
+ */
+async function askLsof(lookups: readonly Lookup[]): Promise<void> {
+  const user = process.geteuid?.() ?? 0
+  const ports = new Set(lookups.flatMap(({ socket }) => socket.localPort ?? []))
+  const connections = user === 0 || ports.size === 0 ? [] : await listConnections(user, ports)
+  const own = new Set(connections.map(describeRow))
+  for (const { socket, resolve } of lookups)
+    resolve(own.has(describePeer(socket)) && isConnected(socket) ? user : undefined)
+}
+
+async function scanTables(lookups: readonly Lookup[]): Promise<void> {
+  // A dual-stack client of an IPv4 address, such as Java's, is in the table of IPv6.
+  for (const lookup of await scan('tcp6', await scan('tcp', lookups)))
+    if (++lookup.scans < SCANS_PER_LOOKUP && isConnected(lookup.socket)) waiting.push(lookup)
+    else lookup.resolve(undefined)
 }
 
 /** Resolves the lookups whose peers are in the table, and returns the others. */
@@ -82,7 +129,7 @@ function isOpen({ state, inode }: SocketOwner): boolean {
   return CONNECTED_STATES.includes(state) && inode !== '0'
 }
 
-function describeRow({ localHost, localPort, remoteHost, remotePort }: SocketOwner): string {
+function describeRow({ localHost, localPort, remoteHost, remotePort }: ConnectionEnds): string {
   return `${localHost} ${localPort} ${remoteHost} ${remotePort}`
 }
 

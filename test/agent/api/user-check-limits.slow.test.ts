@@ -30,7 +30,7 @@ testOnLinux.each([
   if (!seesSockets) jest.spyOn(fs, 'readSync').mockReturnValue(0)
   syncBuiltinESMExports()
   const logged: string[] = []
-  logUserCheckLimits({ ...silentLog, say: (level) => void logged.push(level) })
+  await logUserCheckLimits({ ...silentLog, say: (level) => void logged.push(level) })
   expect(logged).toEqual(levels)
 })
 
@@ -55,7 +55,7 @@ testOnLinux.each([
         if (level === 'warn') warnings.push(text)
       },
     }
-    logUserCheckLimits(log)
+    await logUserCheckLimits(log)
     // The start renders the names of settings in its own style, so compare only the first sentence.
     const [expected] = warnings.splice(0).map((text) => text.split('.')[0])
     await start('a', settings, { log })

@@ -1,4 +1,4 @@
-/** The roles of the host's users on an agent without a tokens file. Only Linux can tell them apart. */
+/** The roles of the host's users on an agent without a tokens file, on Linux. */
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import fs from 'node:fs'
