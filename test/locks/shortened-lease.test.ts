@@ -44,7 +44,7 @@ test('renewals make up for shorter steps', () => {
 })
 
 test('a renewal that was sent before a step does not make up for it', () => {
-  const { cluster, world, step, getHolds } = setUp()
+  const { world, step, getHolds } = setUp()
   // The first step prompts a renewal, whose acknowledgements arrive after the second.
   step('n4', 50)
   world.run(30)

@@ -15,6 +15,7 @@ import { readdir } from 'node:fs/promises'
 import { successorKey, type Change } from '../../base/storage.ts'
 import { machineClock } from '../system/clock.ts'
 import { writeBatch, type LevelDatabase } from './level-binding.ts'
+import { markAfterWrite, markNewLog } from './level-descriptors.ts'
 import { listLogs } from './level-logs.ts'
 import { readRange, type RangePart, type RangeRequest } from './level-range.ts'
 import { WriteHolds } from './write-holds.ts'
@@ -51,6 +52,7 @@ export class GuardedLevel {
   private readonly level: LevelDatabase
   private readonly writeBufferBytes: number
   private readonly holds: WriteHolds
+  private readonly marksLogAtOnce: boolean
   private readonly snapshots = new Set<ReleasableSnapshot>() // bounded by their users
   private writeCount = 0
   /** The reads in progress that began after the last write had ended. */
@@ -59,8 +61,17 @@ export class GuardedLevel {
   private outdatedReads = 0
   private onOutdatedReadsEnded: (() => void) | undefined
 
-  /** @param writeBufferBytes the size with which the database was opened */
-  constructor(level: LevelDatabase, writeBufferBytes: number, holds = new WriteHolds()) {
+  /**
+   * @param writeBufferBytes the size with which the database was opened
+   * @param marksLogAtOnce see `LevelOptions`
+   */
+  constructor(
+    level: LevelDatabase,
+    writeBufferBytes: number,
+    holds = new WriteHolds(),
+    marksLogAtOnce = false,
+  ) {
+    this.marksLogAtOnce = marksLogAtOnce
     this.level = level
     this.holds = holds
     this.writeBufferBytes = Math.min(writeBufferBytes, MAX_WRITE_BUFFER_BYTES)
@@ -132,8 +143,11 @@ export class GuardedLevel {
   async write(changes: readonly Change[]): Promise<void> {
     if (this.outdatedReads > 0 && this.mayBufferBeFull()) await this.awaitOutdatedReads()
     try {
-      await writeBatch(this.level, changes)
+      const start = (): Promise<void> => writeBatch(this.level, changes)
+      const mustMark = this.marksLogAtOnce && this.mayBufferBeFull()
+      await (mustMark ? markNewLog(this.level.location, start) : start())
     } finally {
+      markAfterWrite(this.level)
       this.writeCount++
       this.outdatedReads += this.currentReads
       this.currentReads = 0
@@ -149,12 +163,15 @@ export class GuardedLevel {
     await this.awaitOutdatedReads()
     const end = this.level.compactRange(from, to)
     const ended = end.catch(() => undefined).then(() => true)
+    void ended.then(() => markAfterWrite(this.level))
     for (let pauseMs = 1; ; pauseMs = Math.min(2 * pauseMs, MAX_FLUSH_POLL_MS)) {
       // After a disk error, the compaction ends without a flush.
       if (await Promise.race([ended, machineClock.sleep(pauseMs)])) return { end }
       // A log that could not be listed proves nothing, and makes this comparison false.
-      if ((await this.findNewestLog()) > previousLog) return { end }
+      if ((await this.findNewestLog()) > previousLog) break
     }
+    markAfterWrite(this.level)
+    return { end }
   }
 
   /** Pending calls finish first. */

@@ -58,6 +58,12 @@ export interface LevelOptions extends ZeroTolerance {
    * @internal
    */
   readonly maxHoldMs?: number
+  /**
+   * Whether no child process may get a new log even briefly. The write that begins one then blocks the
+   * thread for a moment.
+   * @internal
+   */
+  readonly marksLogAtOnce?: boolean
 }
 
 export const LEVEL_OPTIONS: OptionNames<LevelOptions> = {
@@ -70,6 +76,7 @@ export const LEVEL_OPTIONS: OptionNames<LevelOptions> = {
   allowsZeroedTail: true,
   allowsZeroedRecords: true,
   maxHoldMs: 'internal',
+  marksLogAtOnce: 'internal',
 }
 
 /** LevelDB needs spare space, because compaction writes new files before it deletes old ones. */
@@ -183,7 +190,8 @@ export class LevelFile {
     const openLevel = async (): Promise<OpenedLevel> => {
       const request = { ...options, Level, directory, tuning: tuned, counter, onLoss }
       const { level, hadZerosInLog } = await openVerified(request).catch(fail)
-      return { level: new GuardedLevel(level, writeBuffer, holds), hadZerosInLog }
+      const guarded = new GuardedLevel(level, writeBuffer, holds, options.marksLogAtOnce)
+      return { level: guarded, hadZerosInLog }
     }
     try {
       return new LevelFile(

@@ -11,6 +11,7 @@ import { mkdir, realpath, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorCodes } from '../../base/error-details.ts'
 import type { LevelClass } from './level-binding.ts'
+import { openPrivately } from './level-descriptors.ts'
 import { toStorageError } from './level-errors.ts'
 import { PRIVATE_DIRECTORY_MODE } from './private-files.ts'
 
@@ -27,11 +28,11 @@ export async function lockDatabase(Level: LevelClass, directory: string): Promis
   const path = join(await realpath(directory), OWNER_DIRECTORY)
   await mkdir(path, { recursive: true, mode: PRIVATE_DIRECTORY_MODE })
   const owner = new Level(path)
-  await owner.open().catch(async (error: unknown) => {
+  await openPrivately(owner).catch(async (error: unknown) => {
     if (toStorageError(path, error).kind !== 'damaged') throw error
     // Without this file, LevelDB creates the database again.
     await rm(join(path, 'CURRENT'), { force: true })
-    await owner.open()
+    await openPrivately(owner)
   })
   const release = (): Promise<void> => owner.close().catch(() => undefined)
   try {

@@ -15,6 +15,7 @@ import type { CommitCount, CommitCounter } from './commit-counter.ts'
 import { LEGACY_COUNTER_FILE } from './legacy-counter.ts'
 import { writeBatch } from './level-binding.ts'
 import type { LevelClass, LevelDatabase, LevelTuning } from './level-binding.ts'
+import { openPrivately } from './level-descriptors.ts'
 import { EMPTY_MANIFEST } from './level-contents.ts'
 import type { LevelManifest, LoggedBatch } from './level-contents.ts'
 import { CorruptLogError, createCorruptStoreError } from './level-errors.ts'
@@ -78,7 +79,7 @@ export async function openVerified(request: OpenRequest): Promise<VerifiedOpen> 
     createIfMissing: !names.includes('CURRENT'),
     ...tuning,
   })
-  await level.open()
+  await openPrivately(level)
   try {
     const { logNumber, lastSequence } = await readManifest(directory)
     const batches = logs.flatMap((log) => log.batches)

@@ -65,7 +65,7 @@ export class StateDatabase implements Database {
     // No disk reserve: state writes are small, and are attempted however little space is free.
     const file = await LevelFile.open(
       directory,
-      { onLoss, reserve: 0, allowsZeroedRecords: true },
+      { onLoss, reserve: 0, allowsZeroedRecords: true, marksLogAtOnce: true },
       TUNING,
     )
     try {

@@ -6,6 +6,7 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { GuardedLevel } from '../../../agent/disk/guarded-level.ts'
 import { loadLevel, type LevelDatabase } from '../../../agent/disk/level-binding.ts'
+import { openPrivately } from '../../../agent/disk/level-descriptors.ts'
 import { SpanReader } from '../../../agent/disk/span-reader.ts'
 import type { Change, Span } from '../../../base/storage.ts'
 
@@ -131,7 +132,7 @@ export class FormerRows {
     this.directory = await mkdtemp(join(this.parent, FORMER_ROWS_PREFIX))
     const encodings = { keyEncoding: 'view', valueEncoding: 'view' }
     const level: LevelDatabase = new Level(this.directory, { ...encodings, ...TUNING })
-    await level.open()
+    await openPrivately(level)
     return new GuardedLevel(level, WRITE_BUFFER_BYTES)
   }
 }

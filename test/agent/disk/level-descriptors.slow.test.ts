@@ -1,0 +1,101 @@
+/** Which files a child process inherits from a process that has databases open. */
+import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { execFile, execFileSync } from 'node:child_process'
+import { closeSync, mkdirSync, mkdtempSync, openSync, readdirSync } from 'node:fs'
+import { realpathSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { LevelFile } from '../../../src/agent/disk/level-file.ts'
+import { listLogs } from '../../../src/agent/disk/level-logs.ts'
+import { StateDatabase } from '../../../src/agent/disk/state-database.ts'
+import { getLibc } from '../../../src/agent/system/libc.ts'
+
+const testOnLinux = process.platform === 'linux' ? test : test.skip
+/** Prints the path of each descriptor of the shell. */
+const LIST = ['-c', 'readlink /proc/$$/fd/*; true']
+const KEY = Uint8Array.of(1)
+let folder = ''
+let directory = ''
+
+beforeEach(() => {
+  folder = realpathSync(mkdtempSync(join(tmpdir(), 'murmur-descriptors-')))
+  mkdirSync(join(folder, 'real'))
+  symlinkSync('real', join(folder, 'link'))
+  directory = join(folder, 'link/db')
+})
+
+afterEach(() => rmSync(folder, { recursive: true }))
+
+const select = (output: string): string[] =>
+  output.split('\n').filter((path) => path.startsWith(folder))
+const listInherited = (): string[] => select(execFileSync('sh', LIST, { encoding: 'utf8' }))
+const listLogsIn = (paths: string[]): string[] => paths.filter((path) => path.endsWith('.log'))
+const findNewestLog = (): number | undefined => listLogs(readdirSync(directory)).at(-1)?.number
+
+/** Blocks, as an application may, until a worker thread has begun the log after this one. */
+function blockUntilLogAfter(previous: number | undefined): void {
+  while (findNewestLog() === previous)
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1)
+}
+
+testOnLinux(
+  'a child gets no file of an open database, but keeps those of the application',
+  async () => {
+    const own = join(folder, 'real/own')
+    const descriptor = openSync(own, 'w')
+    // As an addon would open it.
+    getLibc()?.fcntl(descriptor, 2, 0)
+    const file = await LevelFile.open(directory, { reserve: 0 })
+    try {
+      expect(listInherited()).toEqual([own])
+      await file.reopenIfIdle(() => true)
+      expect(listInherited()).toEqual([own])
+    } finally {
+      closeSync(descriptor)
+      await file.close()
+    }
+  },
+)
+
+testOnLinux(
+  'a new log of rows is marked after its write, or else before an asynchronous spawn',
+  async () => {
+    const file = await LevelFile.open(directory, { reserve: 0, writeBuffer: 65_536 })
+    const fill = [{ key: KEY, value: new Uint8Array(100_000) }]
+    try {
+      for (let i = 0; i < 2; i++) await file.write(0, (commit) => commit(fill))
+      expect(listLogsIn(listInherited())).toEqual([])
+      await file.write(0, async (commit) => {
+        const previous = findNewestLog()
+        const written = commit(fill)
+        blockUntilLogAfter(previous)
+        // The name can appear before the descriptor, so wait until a child would get it.
+        while (listLogsIn(listInherited()).length === 0);
+        const { stdout } = await promisify(execFile)('sh', LIST)
+        expect(listLogsIn(select(stdout))).toEqual([])
+        await written
+      })
+    } finally {
+      await file.close()
+    }
+  },
+)
+
+testOnLinux("a child that starts during a write does not get the votes' new log", async () => {
+  const { database } = await StateDatabase.open(directory)
+  const fill = [{ key: 'vote', bytes: new Uint8Array(200_000) }]
+  try {
+    await database.write(fill)
+    const previous = findNewestLog()
+    let isWritten = false
+    const written = database.write(fill).then(() => (isWritten = true))
+    // Only microtasks run here, so the write starts, but its end is not handled.
+    for (let i = 0; i < 100; i++) await Promise.resolve()
+    blockUntilLogAfter(previous)
+    expect({ isWritten, logs: listLogsIn(listInherited()) }).toEqual({ isWritten: false, logs: [] })
+    await written
+  } finally {
+    await database.close()
+  }
+})
