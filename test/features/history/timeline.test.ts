@@ -63,6 +63,27 @@ test('each of several quick restarts stands beside its own verdict', () => {
   )
 })
 
+test('a start or a stop explains no verdict on a later or an earlier outage', () => {
+  expect(
+    summarize([
+      observe(3, 1000, 'agent.ready'),
+      ...seenByOthers(5000, 'member.down'),
+      ...seenByOthers(9000, 'member.up'),
+      observe(3, 9500, 'agent.stopping'),
+      observe(3, 9800, 'agent.ready'),
+      ...seenByOthers(9810, 'member.up'),
+      ...seenByOthers(20_000, 'member.down'),
+    ]),
+  ).toEqual([
+    ['agent.ready', 1],
+    ['member.down', 5],
+    ['member.up', 5],
+    ['agent.stopping', 1],
+    ['member.up', 5, 'agent.ready'],
+    ['member.down', 5],
+  ])
+})
+
 test('each outage of a flapping node is one line, whichever agents have missed it', async () => {
   const witnesses = fc.uniqueArray(fc.integer({ min: 2, max: 9 }))
   await fc.assert(

@@ -1,4 +1,5 @@
 /** Implements `murmur convergence`. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { escapeDeep } from '../../../base/escape-text.ts'
 import { callAgent } from '../../../cli/client/api.ts'
 import { resolveTargetUrl } from '../../../cli/client/target.ts'
@@ -11,6 +12,8 @@ import { formatConvergence, formatProbeLine } from './convergence-layout.ts'
 
 /** The agent's last survey of the members may end this long after the timeout. */
 const SURVEY_SECONDS = 40
+/** While the rounds for one probe still run, the next would wait for a round, and not start one. */
+const REST_MS = 2000
 
 export interface ConvergenceOptions extends QueryOptions {
   readonly count?: number
@@ -33,6 +36,7 @@ export async function measureConvergence(
   const timeoutMs = (seconds + SURVEY_SECONDS) * 1000
   const probes: ConvergenceResponse[] = []
   while (probes.length < count) {
+    if (probes.length > 0) await sleep(REST_MS)
     const probe = await callAgent(url, 'POST /v1/convergence', { seconds }, { timeoutMs })
     probes.push(probe)
     if (count > 1 && !json)

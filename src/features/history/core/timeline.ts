@@ -1,6 +1,5 @@
 /** Merges the histories of many agents into one timeline. */
 import { at } from '../../../base/assert.ts'
-import { getOrCompute } from '../../../base/cache.ts'
 import type { Millis } from '../../../base/machine.ts'
 import type { RecordedEntry } from './entry.ts'
 
@@ -28,13 +27,18 @@ const CLOCK_TOLERANCE_MS: Millis = 2000
 /** A graceful stop may hand over for this long before the others learn of it. */
 const MAX_VERDICT_DELAY_MS: Millis = 120_000
 
-/** The verdicts that each event of a node about itself can explain. */
-const EXPLAINED_VERDICTS = new Map([
-  ['node.stalled', ['member.down', 'member.refuted']],
-  ['agent.stopping', ['member.down', 'member.left']],
-  ['agent.ready', ['member.up']],
-  ['self.reborn', ['member.up']],
-  ['self.banned', ['member.removed']],
+const RUN_ENDS = ['member.down', 'agent.stopping', 'agent.ready']
+
+/** For each event of a node about itself: the verdicts that it explains, and the events that end its effect. */
+const OWN_EVENTS = new Map<string, { explains: readonly string[]; endedBy?: readonly string[] }>([
+  ['node.stalled', { explains: ['member.down', 'member.refuted'] }],
+  [
+    'agent.stopping',
+    { explains: ['member.down', 'member.left'], endedBy: ['member.up', 'agent.ready'] },
+  ],
+  ['agent.ready', { explains: ['member.up'], endedBy: RUN_ENDS }],
+  ['self.reborn', { explains: ['member.up'], endedBy: RUN_ENDS }],
+  ['self.banned', { explains: ['member.removed'] }],
 ])
 
 /** @returns the items, oldest first */
@@ -103,25 +107,34 @@ function toItem(group: readonly Observation[]): TimelineItem {
  * @returns the events that were attached
  */
 function attachOwnEvents(items: readonly TimelineItem[]): TimelineItem[] {
-  const byEvent = Map.groupBy(items, ({ event }) => event)
-  const candidatesByEvent = new Map<string, TimelineItem[]>()
-  return items.filter((own) => {
-    const candidates = getOrCompute(candidatesByEvent, own.event, () =>
-      (EXPLAINED_VERDICTS.get(own.event) ?? [])
-        .flatMap((event) => byEvent.get(event) ?? [])
-        .sort((a, b) => b.first - a.first),
-    )
-    const isStall = own.event === 'node.stalled'
-    const from = own.first - (isStall ? own.millis : CLOCK_TOLERANCE_MS)
-    const to = own.first + (isStall ? CLOCK_TOLERANCE_MS : MAX_VERDICT_DELAY_MS)
-    // The earliest candidate is last, and no later event can explain one that is skipped here.
-    while ((candidates.at(-1)?.first ?? Infinity) < from) candidates.pop()
-    const inRange = candidates.slice(candidates.findLastIndex(({ first }) => first > to) + 1)
+  return items.filter((own, index) => {
+    const candidates = listExplainable(items, index)
+    const getDistance = ({ first }: TimelineItem): Millis => Math.abs(first - own.first)
     // Some agents may only have suspected a stalled node, while others marked it down.
-    const verdict = isStall
-      ? (inRange.findLast(({ event }) => event === 'member.down') ?? inRange.at(-1))
-      : inRange.findLast((each) => each.own.every(({ event }) => event !== own.event))
+    const verdict =
+      own.event === 'node.stalled'
+        ? (candidates.find(({ event }) => event === 'member.down') ?? candidates[0])
+        : candidates
+            .filter((each) => each.own.every(({ event }) => event !== own.event))
+            .sort((a, b) => getDistance(a) - getDistance(b))[0]
     verdict?.own.push(own)
     return verdict !== undefined
   })
+}
+
+/** Returns the verdicts that the item at an index can explain, oldest first. */
+function listExplainable(items: readonly TimelineItem[], index: number): TimelineItem[] {
+  const { event, first, millis } = at(items, index)
+  const { explains, endedBy = [] } = OWN_EVENTS.get(event) ?? {}
+  if (explains === undefined) return []
+  const isStall = event === 'node.stalled'
+  const from = first - (isStall ? millis : CLOCK_TOLERANCE_MS)
+  const to = first + (isStall ? CLOCK_TOLERANCE_MS : MAX_VERDICT_DELAY_MS)
+  const isInEffect = (item: TimelineItem | undefined): boolean =>
+    item !== undefined && item.first >= from && item.first <= to && !endedBy.includes(item.event)
+  let start = index
+  let end = index + 1
+  while (isInEffect(items[start - 1])) start--
+  while (isInEffect(items[end])) end++
+  return items.slice(start, end).filter((item) => explains.includes(item.event))
 }

@@ -93,10 +93,9 @@ export function formatFailurePlan(plan: FailurePlan): string[] {
     ...(impaired.length === 0 ? [] : [`${withVerb(impaired, 'counts', 'count')} in no quorum.`]),
   ]
   if (lost.length > 0) {
-    const without = `${absences.length === 0 ? 'Without' : 'If the cluster also loses'} ${formatList(lost)}`
-    if (stopsAnything(stopped))
-      return [...absences, `${without}, ${describeEffect(stopped)} would stop.`]
-    absences.push(`${without}, ring changes, locks and QUORUM requests would still work.`)
+    const losing = `${absences.length === 0 ? 'Losing' : 'Also losing'} ${formatList(lost)} would`
+    if (stopsAnything(stopped)) return [...absences, `${losing} stop ${describeEffect(stopped)}.`]
+    absences.push(`${losing} not stop ring changes, locks or QUORUM requests.`)
   } else if (stopsAnything(stopped))
     absences.push(`That has already stopped ${describeEffect(stopped)}.`)
   const absent = [...down, ...lost]
