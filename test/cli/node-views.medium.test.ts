@@ -32,6 +32,18 @@ test('gossipinfo takes a node, and the survey for a simulation leaves out applic
   })
 })
 
+test('the preview of an alteration warns only of a factor that it raises above the nodes', async () => {
+  const agent = await start('n1', { expect: 1 })
+  await until(() => agent.node.status(0).epoch !== null)
+  await murmur(agent, 'keyspace', 'create', 'shop', '--replication', 'dc1=3', '--wait')
+  const preview = async (factor: string) =>
+    (await murmur(agent, 'keyspace', 'alter', 'shop', '--replication', factor, '--dry-run')).json
+  expect(await preview('dc1=9')).toMatchObject({
+    warnings: [{ code: 'too-few-nodes', keyspace: 'shop', dc: 'dc1' }],
+  })
+  expect(await preview('dc1=2')).not.toHaveProperty('warnings')
+})
+
 test('kv latency marks a node only while it is stalled', async () => {
   const agent = await start('n1', { expect: 1, kv: true })
   await until(() => agent.node.status(0).epoch !== null)

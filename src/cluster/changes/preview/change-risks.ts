@@ -6,14 +6,15 @@
 import { BoundedMap } from '../../../base/bounded-map.ts'
 import { getOrCompute } from '../../../base/cache.ts'
 import { compareNatural } from '../../../base/natural-order.ts'
-import { formatBytes } from '../../../base/quantity.ts'
+import { formatBytes, formatCount } from '../../../base/quantity.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import { createChangeRequest, NO_AUTHOR, type RingChange } from '../../change-request.ts'
+import { listReplicaCounts } from '../../plan/layout.ts'
 import { listShortages } from '../../plan/shortages.ts'
 import { getJoiningHosts, getLeavingHosts } from '../../record/batch.ts'
 import { describeReason } from '../../record/reason-text.ts'
 import { getNodeName, type RingRecord } from '../../record/record.ts'
-import { estimateIncomingBytes, listNewMoves } from './dry-run.ts'
+import { estimateIncomingBytes, getFinalReplication, listNewMoves } from './dry-run.ts'
 import type { MemberLoad } from '../wire/load-metadata.ts'
 import { previewAfterMoves } from './preview.ts'
 
@@ -39,7 +40,8 @@ type Loads = ReadonlyMap<HostId, MemberLoad>
 /** Returns the risks of the movements that `after` starts. */
 export function findChangeRisks(before: RingRecord, after: RingRecord, loads: Loads): ChangeRisk[] {
   const moves = listNewMoves(before, after)
-  if (moves.length === 0) return []
+  const excessive = findExcessiveFactors(before, after, moves)
+  if (moves.length === 0) return excessive
   const departing = moves.flatMap((move) =>
     move.kind === 'remove' ? move.nodes : getLeavingHosts(move),
   )
@@ -50,7 +52,32 @@ export function findChangeRisks(before: RingRecord, after: RingRecord, loads: Lo
     const code = shortage.code === 'leave.too-few-nodes' ? 'too-few-nodes' : 'too-few-racks'
     return { code, what: describeReason(shortage), keyspace, dc }
   })
-  return [...shortages, ...findSpaceRisks(before, after, loads)]
+  return [...excessive, ...shortages, ...findSpaceRisks(before, after, loads)]
+}
+
+/** Finds the replication factors that an alteration raises above the number of nodes. */
+function findExcessiveFactors(
+  before: RingRecord,
+  after: RingRecord,
+  moves: ReturnType<typeof listNewMoves>,
+): ChangeRisk[] {
+  const previous = new Map(before.keyspaces.map(({ name, replication }) => [name, replication]))
+  return after.keyspaces.flatMap((each) => {
+    const keyspace = each.name
+    const replication = getFinalReplication(each, moves)
+    const old = new Map(listReplicaCounts(previous.get(keyspace) ?? replication))
+    return listReplicaCounts(replication).flatMap(([dc, factor]): ChangeRisk[] => {
+      if (factor <= (old.get(dc) ?? 0)) return []
+      const nodes = after.members.filter(
+        (it) => it.tokens.length > 0 && (dc === '' || it.dc === dc),
+      )
+      if (factor <= nodes.length) return []
+      const what =
+        `keyspace ${keyspace} would have replication factor ${factor}, but ` +
+        `${dc === '' ? 'the ring' : `datacenter ${dc}`} has ${formatCount(nodes.length, 'node')}`
+      return [{ code: 'too-few-nodes', what, keyspace, dc }]
+    })
+  })
 }
 
 function findSpaceRisks(before: RingRecord, after: RingRecord, loads: Loads): ChangeRisk[] {

@@ -211,7 +211,7 @@ function planKeyspaces(
   return getOrCompute(byParent, before, plan)
 }
 
-function getFinalReplication(keyspace: RecordKeyspace, moves: readonly Move[]): Replication {
+export function getFinalReplication(keyspace: RecordKeyspace, moves: readonly Move[]): Replication {
   return moves.reduce(
     (accumulated, move) => replicationAfter(move, { ...keyspace, replication: accumulated }),
     keyspace.replication,
