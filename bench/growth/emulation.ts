@@ -3,9 +3,12 @@ import * as v from 'valibot'
 import * as keys from '../../src/base/metadata-keys.ts'
 import { encodeLoad, hashKeyspace } from '../../src/cluster/changes/wire/load-metadata.ts'
 import { getKeyspaceLabel } from '../../src/cluster/record/record.ts'
-import { encodeRepairMetadata, MAX_REPORTED_KEYSPACES } from '../../src/reports/repair-metadata.ts'
+import {
+  encodeRepairMetadata,
+  MAX_REPORTED_KEYSPACES,
+} from '../../src/reports/metadata/repair-metadata.ts'
 import { encodeRequestRate } from '../../src/reports/request-rate.ts'
-import { encodeServices } from '../../src/reports/service-metadata.ts'
+import { encodeServices } from '../../src/reports/metadata/service-metadata.ts'
 import { networkTopologyStrategy } from '../../src/ring/replication.ts'
 import { EmulatedCluster } from '../size/emulated-cluster.ts'
 import { serveEmulatedHistory } from '../size/emulated-history.ts'

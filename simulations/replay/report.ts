@@ -1,5 +1,5 @@
 /** The report of a replay: the JSON that `murmur replay --json` prints (docs/recording.md). */
-import { createExplanation } from '../../src/agent/api/explain.ts'
+import { createExplanation } from '../../src/agent/api/responses/explain.ts'
 import type { Recording } from '../../src/features/recording/agent/recording.ts'
 import type { ReplayResult, Replayer } from './replayer.ts'
 import type { ClusterStatus } from '../../src/reports/status.ts'

@@ -12,8 +12,8 @@ import type { DecidingPartReader } from '../gossip/dissemination/node-metadata.t
 import { decodeLoad } from '../cluster/changes/wire/load-metadata.ts'
 import { decodeStreamProgress } from '../cluster/changes/wire/streaming-metadata.ts'
 import { listBlockedTargets } from '../reports/blocked-links.ts'
-import { decodeFindings } from '../reports/findings-metadata.ts'
-import { decodeRepairMetadata } from '../reports/repair-metadata.ts'
+import { decodeFindings } from '../reports/metadata/findings-metadata.ts'
+import { decodeRepairMetadata } from '../reports/metadata/repair-metadata.ts'
 
 export class DecidingParts implements DecidingPartReader {
   read(key: string, value: Uint8Array): readonly string[] {

@@ -18,9 +18,9 @@ import { findPartialPartition, type BrokenLink } from './partial-partition.ts'
 import type { QuorumRole } from './quorums.ts'
 import { REPLICA_RULES } from './replica-state.ts'
 import type { RingView } from './ring-view.ts'
-import { listClusterServices } from './service-metadata.ts'
+import { listClusterServices } from './metadata/service-metadata.ts'
 import { findInstability, wasJustSuspected } from './stability.ts'
-import { findUnreachedStores } from './store-metadata.ts'
+import { findUnreachedStores } from './metadata/store-metadata.ts'
 
 /** What the responding agent has observed about the members in the last few minutes. */
 export interface RecentObservations {

@@ -28,7 +28,7 @@ import { listDownMembers } from './cluster-description.ts'
 import { withVerb } from './findings/definition.ts'
 import { adviseStoreStart, describeDownStores } from './findings/store-findings.ts'
 import type { RingView } from './ring-view.ts'
-import { findDownStores } from './store-metadata.ts'
+import { findDownStores } from './metadata/store-metadata.ts'
 
 /** Something that holds up a change until an operator acts. */
 export interface ChangeObstacle {

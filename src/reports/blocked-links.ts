@@ -6,7 +6,7 @@ import { manualStep, type AdvisedStep } from '../base/advice.ts'
 import type { HostId } from '../gossip/identity.ts'
 import { isLiveMember } from '../gossip/member-status.ts'
 import type { GossipView } from '../gossip/view.ts'
-import { decodeMemberFindings } from './findings-metadata.ts'
+import { decodeMemberFindings } from './metadata/findings-metadata.ts'
 
 /** Returns the steps that open a blocked link from or to one of these nodes, if there is one. */
 export function adviseOnBlockedLink(

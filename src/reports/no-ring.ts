@@ -18,7 +18,7 @@ import type { GossipView, MemberView } from '../gossip/view.ts'
 import { adviseOnBlockedLink } from './blocked-links.ts'
 import { createFinding, type Finding } from './finding.ts'
 import type { UnresponsiveSeed } from './findings/ring-findings.ts'
-import { hasReported } from './findings-metadata.ts'
+import { hasReported } from './metadata/findings-metadata.ts'
 import type { PeerView, RingView } from './ring-view.ts'
 import { adviseOnUnmetExpect, findOtherExpect } from './unmet-expect.ts'
 

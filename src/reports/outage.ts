@@ -31,8 +31,12 @@ import {
   areKeyringsIncompatible,
   findEncryptionState,
   hasLoopbackKey,
-} from './encryption-metadata.ts'
-import { hasReported, decodeMemberFindings, getMismatchedAddresses } from './findings-metadata.ts'
+} from './metadata/encryption-metadata.ts'
+import {
+  hasReported,
+  decodeMemberFindings,
+  getMismatchedAddresses,
+} from './metadata/findings-metadata.ts'
 import {
   countAvailableVoters,
   computeQuorumLoss,

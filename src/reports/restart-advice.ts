@@ -23,7 +23,7 @@ import {
   listStepsToAbandonJoin,
   type QuorumLoss,
 } from '../cluster/recovery-advice.ts'
-import { decodeMemberFindings } from './findings-metadata.ts'
+import { decodeMemberFindings } from './metadata/findings-metadata.ts'
 import { countAvailableVoters, findNonVotingMembers } from './quorum-loss.ts'
 import { adviseOnDownDatacenters, findDownDatacenters } from './lost-datacenters.ts'
 import type { RingView } from './ring-view.ts'

@@ -12,8 +12,8 @@ import type { GossipView } from '../gossip/view.ts'
 import { getStoreKinds } from '../cluster/changes/wire/streaming-metadata.ts'
 import type { BannedNode } from '../cluster/record/record.ts'
 import { listRejoinAsNewNodeSteps, describeBan } from '../cluster/recovery-advice.ts'
-import { hasReported } from './findings-metadata.ts'
-import { findEncryptionState, hasKeyring, reportsNoKey } from './encryption-metadata.ts'
+import { hasReported } from './metadata/findings-metadata.ts'
+import { findEncryptionState, hasKeyring, reportsNoKey } from './metadata/encryption-metadata.ts'
 
 /** More than one seed is advised, because a seed may be down when the new agent starts. */
 const MAX_ADVISED_SEEDS = 3

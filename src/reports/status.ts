@@ -34,7 +34,7 @@ import {
   listNodeStatuses,
   type NodeDescription,
 } from './cluster-description.ts'
-import { hasReported } from './findings-metadata.ts'
+import { hasReported } from './metadata/findings-metadata.ts'
 import { resolveKnownRing, type KnownRing } from './known-ring.ts'
 import type { RingView } from './ring-view.ts'
 import { isYetToJoin } from './unknown-members.ts'

@@ -11,7 +11,7 @@ import type { HostId } from '../gossip/identity.ts'
 import type { Evidence, GossipView, MemberView } from '../gossip/view.ts'
 import { findAddressConflicts } from './address-conflicts.ts'
 import { createFinding, type Finding } from './finding.ts'
-import { decodeMemberFindings } from './findings-metadata.ts'
+import { decodeMemberFindings } from './metadata/findings-metadata.ts'
 import { findInstability, MIN_INCIDENTS } from './stability.ts'
 
 /** The result of a test TCP connection to a member's advertised address. */

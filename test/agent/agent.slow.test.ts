@@ -18,7 +18,7 @@ import { configurationOf } from '../../src/agent/configuration/configuration.ts'
 import { OperatorError } from '../../src/agent/failure.ts'
 import type { Resolver } from '../../src/agent/net/seeds.ts'
 import { Node } from '../../src/node/node.ts'
-import { collectSelfReportedFindings } from '../../src/reports/findings-metadata.ts'
+import { collectSelfReportedFindings } from '../../src/reports/metadata/findings-metadata.ts'
 import { PROCESS_PAUSE_EVENTS, until } from '../harness/until.ts'
 import { freeAddress } from '../harness/ports.ts'
 

@@ -17,7 +17,7 @@ import { ServiceRouter } from '../../src/features/common/core/rpc/service-router
 import type { MemberView } from '../../src/gossip/view.ts'
 import type { Finding } from '../../src/reports/finding.ts'
 import type { LogFileProblem } from '../../src/reports/findings/node-findings.ts'
-import { decodeMemberFindings } from '../../src/reports/findings-metadata.ts'
+import { decodeMemberFindings } from '../../src/reports/metadata/findings-metadata.ts'
 import type { ReplicaState } from '../../src/reports/replica-state.ts'
 
 const TIMEOUT_MS: Millis = 30_000

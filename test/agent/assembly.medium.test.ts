@@ -17,11 +17,11 @@ import {
   SETTINGS_METADATA_KEY,
   VOTES_METADATA_KEY,
 } from '../../src/base/metadata-keys.ts'
-import { createMovesReport } from '../../src/agent/api/moves-report.ts'
+import { createMovesReport } from '../../src/agent/api/responses/moves-report.ts'
 import { findBuild } from '../../src/reports/build-info.ts'
 import { createFinding } from '../../src/reports/finding.ts'
-import { hasReported } from '../../src/reports/findings-metadata.ts'
-import { collectVotes } from '../../src/reports/vote-metadata.ts'
+import { hasReported } from '../../src/reports/metadata/findings-metadata.ts'
+import { collectVotes } from '../../src/reports/metadata/vote-metadata.ts'
 import { networkTopologyStrategy } from '../../src/ring/replication.ts'
 import { AssembledRing } from '../features/kv/agent/assembled-ring.ts'
 import { AssembledCluster } from './assembled-cluster.ts'

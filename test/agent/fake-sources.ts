@@ -1,7 +1,7 @@
 /** Combines a fake agent with the real features, so that a test can serve the whole API. */
-import { getRecentActivity } from '../../src/agent/api/ring-reports.ts'
+import { getRecentActivity } from '../../src/agent/api/responses/ring-reports.ts'
 import type { ApiSources } from '../../src/agent/api/sources.ts'
-import { Throughput } from '../../src/agent/api/throughput.ts'
+import { Throughput } from '../../src/agent/api/responses/throughput.ts'
 import type { AgentSources } from '../../src/agent/feature.ts'
 import { LoadedFeatures } from '../../src/agent/loaded-features.ts'
 import { checkNotJoined } from '../../src/reports/no-ring.ts'

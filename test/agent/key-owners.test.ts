@@ -6,7 +6,7 @@ import { assertDefined } from '../../src/base/assert.ts'
 import { SERVICES_METADATA_KEY } from '../../src/base/metadata-keys.ts'
 import { describeCluster } from '../../src/reports/cluster-description.ts'
 import { toEndpoint } from '../../src/reports/endpoints.ts'
-import { encodeServices } from '../../src/reports/service-metadata.ts'
+import { encodeServices } from '../../src/reports/metadata/service-metadata.ts'
 
 const WEB = { id: 'web', name: 'web', host: '', port: 80, tags: [], texts: [] }
 

@@ -26,9 +26,9 @@ import {
   encodeRepairRequest,
   encodeRepairResponse,
 } from '../../src/features/kv/core/repair/repair-messages.ts'
-import { encodeRepairMetadata } from '../../src/reports/repair-metadata.ts'
-import { encodeFindings } from '../../src/reports/findings-metadata.ts'
-import { encodeMissedWrites } from '../../src/reports/missed-writes-metadata.ts'
+import { encodeRepairMetadata } from '../../src/reports/metadata/repair-metadata.ts'
+import { encodeFindings } from '../../src/reports/metadata/findings-metadata.ts'
+import { encodeMissedWrites } from '../../src/reports/metadata/missed-writes-metadata.ts'
 import * as facts from '../../src/cluster/changes/wire/ring-metadata.ts'
 
 const hostA = '11111111-2222-4333-8444-555555555555'

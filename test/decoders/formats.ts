@@ -26,10 +26,16 @@ import {
   encodeProgressSummary,
 } from '../../src/cluster/changes/wire/progress-summary.ts'
 import { decodeRecord, encodeRecord } from '../../src/cluster/record/record-codec.ts'
-import { encodeFindings, decodeFindings } from '../../src/reports/findings-metadata.ts'
-import { encodeMissedWrites, decodeMissedWrites } from '../../src/reports/missed-writes-metadata.ts'
-import { decodeRepairMetadata, encodeRepairMetadata } from '../../src/reports/repair-metadata.ts'
-import * as services from '../../src/reports/service-metadata.ts'
+import { encodeFindings, decodeFindings } from '../../src/reports/metadata/findings-metadata.ts'
+import {
+  encodeMissedWrites,
+  decodeMissedWrites,
+} from '../../src/reports/metadata/missed-writes-metadata.ts'
+import {
+  decodeRepairMetadata,
+  encodeRepairMetadata,
+} from '../../src/reports/metadata/repair-metadata.ts'
+import * as services from '../../src/reports/metadata/service-metadata.ts'
 import * as ringMetadata from '../../src/cluster/changes/wire/ring-metadata.ts'
 import { decodeGossipMessage } from '../../src/gossip/wire/codec.ts'
 import { createIdentity } from '../../src/gossip/identity.ts'

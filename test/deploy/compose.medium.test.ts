@@ -11,7 +11,7 @@ import * as v from 'valibot'
 import { parse } from 'yaml'
 import { runAgent, type Agent } from '../../src/compose/agent.ts'
 import { loadConfiguration } from '../../src/agent/configuration/configuration.ts'
-import { findEncryptionState } from '../../src/reports/encryption-metadata.ts'
+import { findEncryptionState } from '../../src/reports/metadata/encryption-metadata.ts'
 import { until } from '../harness/until.ts'
 import { ensureBuilt, freeBasePort } from '../harness/live-cluster.ts'
 

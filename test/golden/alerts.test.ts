@@ -1,6 +1,6 @@
 /** deploy/prometheus/rules.yaml is generated from the findings of `murmur doctor`. */
 import { test } from '@jest/globals'
-import { ROW_FAILURE_CODES } from '../../src/agent/api/throughput.ts'
+import { ROW_FAILURE_CODES } from '../../src/agent/api/responses/throughput.ts'
 import { FINDINGS, type FindingCode } from '../../src/reports/finding.ts'
 import { expectGeneratedFile } from './generated.ts'
 

@@ -9,7 +9,7 @@ import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../src/cluster/record/
 import type { OperatorRequest } from '../../src/operations/request.ts'
 import { networkTopologyStrategy } from '../../src/ring/replication.ts'
 import { AssembledCluster } from '../agent/assembled-cluster.ts'
-import { createClusterReport } from '../../src/agent/api/ring-reports.ts'
+import { createClusterReport } from '../../src/agent/api/responses/ring-reports.ts'
 
 type Agent = ReturnType<AssembledCluster['agent']>
 

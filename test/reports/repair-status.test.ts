@@ -20,12 +20,15 @@ import {
 } from '../../src/reports/replica-state.ts'
 import { checkOverdueRepairs } from '../../src/features/doctor/core/doctor.ts'
 import { encodeCaughtUpGeneration } from '../../src/cluster/changes/wire/caught-up-metadata.ts'
-import { encodeRepairMetadata, type RepairMetadata } from '../../src/reports/repair-metadata.ts'
+import {
+  encodeRepairMetadata,
+  type RepairMetadata,
+} from '../../src/reports/metadata/repair-metadata.ts'
 import type { GossipView, MemberView } from '../../src/gossip/view.ts'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
 import { hostIdFor, createJoiningNode, withKeyspace } from '../cluster/fixture.ts'
 import { createGossipView, createMember } from '../cluster/views.ts'
-import { encodeStoreStatus } from '../../src/reports/store-metadata.ts'
+import { encodeStoreStatus } from '../../src/reports/metadata/store-metadata.ts'
 
 const names = ['n1', 'n2', 'n3'] as const
 const { record } = withKeyspace(

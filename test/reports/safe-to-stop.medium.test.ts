@@ -18,15 +18,15 @@ import type { PeerView, RingView } from '../../src/reports/ring-view.ts'
 import type { RecentObservations } from '../../src/reports/availability.ts'
 import { findStopObjections, computeFailureTolerance } from '../../src/reports/stop-safety.ts'
 import { assessOutage } from '../../src/reports/outage.ts'
-import { encodeRepairMetadata } from '../../src/reports/repair-metadata.ts'
-import { encodeStoreStatus } from '../../src/reports/store-metadata.ts'
+import { encodeRepairMetadata } from '../../src/reports/metadata/repair-metadata.ts'
+import { encodeStoreStatus } from '../../src/reports/metadata/store-metadata.ts'
 import { encodeReplicaState, REPLICA_STATES } from '../../src/reports/replica-state.ts'
 import type { GossipView, Liveness, MemberView } from '../../src/gossip/view.ts'
 import { encodeUtf8 } from '../../src/base/utf8.ts'
 import { getAckRequirements } from '../../src/features/kv/core/requests/consistency.ts'
 import { getPlacement } from '../../src/ring/placement.ts'
 import { networkTopologyStrategy } from '../../src/ring/replication.ts'
-import { encodeServices, encodeServiceHealth } from '../../src/reports/service-metadata.ts'
+import { encodeServices, encodeServiceHealth } from '../../src/reports/metadata/service-metadata.ts'
 import {
   applyChanges,
   bootstrapRing,

@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import type { VirtualHost } from '../../simulations/engine/host.ts'
 import { AdviceFollower } from '../../simulations/swarm/ring/simulated-parts/advice-follower.ts'
 import { SERVICES_METADATA_KEY } from '../../src/base/metadata-keys.ts'
-import { encodeServices } from '../../src/reports/service-metadata.ts'
+import { encodeServices } from '../../src/reports/metadata/service-metadata.ts'
 import { Node } from '../../src/node/node.ts'
 import type { NodeOptions } from '../../src/node/node-components.ts'
 import {

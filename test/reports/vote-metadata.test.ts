@@ -12,7 +12,7 @@ import {
   collectVotes,
   encodeVotes,
   shouldGossipVotes,
-} from '../../src/reports/vote-metadata.ts'
+} from '../../src/reports/metadata/vote-metadata.ts'
 import {
   applyChanges,
   bootstrapRing,

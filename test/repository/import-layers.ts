@@ -28,9 +28,9 @@ const clusterModulesForStore: readonly string[] = [
   ),
   ...[
     'finding',
-    'missed-writes-metadata',
+    'metadata/missed-writes-metadata',
     'repair-progress',
-    'repair-metadata',
+    'metadata/repair-metadata',
     'replica-state',
   ].map((file) => `src/reports/${file}.ts`),
 ]
@@ -113,12 +113,12 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
     ...[
       'checksummed-storage',
       'data-plane-platform',
-      'external-data-plane',
+      'external/external-data-plane',
       'node-platform',
       'rows-data-plane',
       'lost-rows',
-      'store-connection',
-      'store-tasks',
+      'external/store-connection',
+      'external/store-tasks',
     ].map((file) => `src/features/kv/agent/${file}.ts`),
     ...['doctor', 'locks', 'channels', 'sharding', 'common'].map((name) => `src/features/${name}`),
   ],

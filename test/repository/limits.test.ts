@@ -41,7 +41,7 @@ import { MAX_QUEUED_BYTES } from '../../src/features/channels/agent/outbox.ts'
 import { MAX_IN_FLIGHT_BYTES } from '../../src/features/channels/agent/channels.ts'
 import { MAX_RPC_PAYLOAD_BYTES } from '../../src/base/rpc.ts'
 import { coreAgentSettings } from '../../src/agent/configuration/settings.ts'
-import { MAX_STORE_SUBSCRIBERS } from '../../src/features/kv/agent/external-store-handlers.ts'
+import { MAX_STORE_SUBSCRIBERS } from '../../src/features/kv/agent/external/external-store-handlers.ts'
 import { IDLE_TIMEOUTS_PER_HANDSHAKE } from '../../src/agent/net/connection.ts'
 import { MAX_FRAME_BYTES } from '../../src/agent/net/frames.ts'
 import { MAX_SNAPSHOT_BYTES } from '../../src/features/recording/agent/segment.ts'
@@ -85,7 +85,7 @@ import {
   MAX_SHARED_GROUPS,
   MAX_SHARDS,
 } from '../../src/features/sharding/agent/shard-assignment.ts'
-import { MAX_SERVICES } from '../../src/reports/service-metadata.ts'
+import { MAX_SERVICES } from '../../src/reports/metadata/service-metadata.ts'
 import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.ts'
 import { MAX_HINT_BYTES_PER_REPLICA } from '../../src/features/kv/core/repair/hints.ts'
 import { MAX_DELETED_EXCESS_BYTES } from '../../src/gossip/dissemination/node-metadata.ts'

@@ -4,7 +4,7 @@ import { FINDINGS_METADATA_KEY, REPLICA_STATE_METADATA_KEY } from '../../src/bas
 import { Random } from '../../src/base/random.ts'
 import { getNodeName } from '../../src/cluster/record/record.ts'
 import { createFinding } from '../../src/reports/finding.ts'
-import { encodeFindings } from '../../src/reports/findings-metadata.ts'
+import { encodeFindings } from '../../src/reports/metadata/findings-metadata.ts'
 import { encodeReplicaState } from '../../src/reports/replica-state.ts'
 import type { RingView } from '../../src/reports/ring-view.ts'
 import { isAlwaysNeeded } from '../../src/reports/stop-safety.ts'

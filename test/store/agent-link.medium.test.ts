@@ -1,6 +1,6 @@
 /** Tests that a store fetches equal routes once, and ends up with those of each keyspace. */
 import { expect, test } from '@jest/globals'
-import { createClusterReport } from '../../src/agent/api/ring-reports.ts'
+import { createClusterReport } from '../../src/agent/api/responses/ring-reports.ts'
 import { assertDefined, at } from '../../src/base/assert.ts'
 import { Random } from '../../src/base/random.ts'
 import type { RingChange } from '../../src/cluster/change-request.ts'

@@ -25,7 +25,7 @@ export const ASSEMBLIES: readonly Assembly[] = [
     ],
   },
   {
-    files: ['src/features/kv/agent/external-data-plane.ts'],
+    files: ['src/features/kv/agent/external/external-data-plane.ts'],
     tests: [
       'test/features/kv/agent/external-assembly.medium.test.ts',
       'test/features/kv/agent/restored-agents.medium.test.ts',

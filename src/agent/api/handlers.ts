@@ -19,27 +19,30 @@ import { serveChange } from './changes.ts'
 import { findChangeState } from '../../reports/change-state.ts'
 import { addEarlierOutages } from './earlier-outages.ts'
 import { EventStream } from './event-stream.ts'
-import { serveExplanation } from './explain.ts'
+import { serveExplanation } from './responses/explain.ts'
 import type { IncomingMessage } from 'node:http'
-import { hasPrivateStoreAddress, redactStoreAddresses } from '../../reports/store-metadata.ts'
-import { createGossipTable } from './gossip-table.ts'
-import { createInfoReport } from './info.ts'
+import {
+  hasPrivateStoreAddress,
+  redactStoreAddresses,
+} from '../../reports/metadata/store-metadata.ts'
+import { createGossipTable } from './responses/gossip-table.ts'
+import { createInfoReport } from './responses/info.ts'
 import { compressResponse } from './compression.ts'
 import { parseWatchPosition, RecordStream } from './record-stream.ts'
 import { errorResponse, noRingResponse } from './error-response.ts'
 import type { HostId } from '../../gossip/identity.ts'
-import { serveEndpoints, serveRanges, serveRing, serveStatus } from './ring-responses.ts'
-import { createMovesReport } from './moves-report.ts'
+import { serveEndpoints, serveRanges, serveRing, serveStatus } from './responses/ring-responses.ts'
+import { createMovesReport } from './responses/moves-report.ts'
 import {
   createClusterReport,
   createConfigReport,
   createCriticalCounter,
   createRepairReport,
   createSizesReport,
-} from './ring-reports.ts'
+} from './responses/ring-reports.ts'
 import type { ApiSources } from './sources.ts'
-import { createTrafficReport } from './traffic.ts'
-import { serveStop, serveStopCheck } from './stopping.ts'
+import { createTrafficReport } from './responses/traffic.ts'
+import { serveStop, serveStopCheck } from './responses/stopping.ts'
 import type { MayRead } from './private-stream.ts'
 import { isOwner, mayReadPrivateTexts } from './user-check.ts'
 

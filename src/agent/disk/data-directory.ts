@@ -31,7 +31,7 @@ import { getNodeName } from '../configuration/ring-placement.ts'
 import { OperatorError } from '../failure.ts'
 import { API_FILE } from './api-file.ts'
 import { describeDiskError, diagnoseDiskFault, DISK_FAULTS } from './disk-fault.ts'
-import { CorruptLogError } from './level-errors.ts'
+import { CorruptLogError } from './leveldb/level-errors.ts'
 import {
   hasStateLossMarker,
   stopVotingAfterLoss,

@@ -3,12 +3,12 @@
  * that the next start detects a changed or missing entry.
  */
 import { crc32 } from 'node:zlib'
-import { hasLostNumberedBatches, LEGACY_COUNTER_FILE } from './legacy-counter.ts'
-import type { LevelReader } from './guarded-level.ts'
-import type { LevelTuning } from './level-binding.ts'
-import { createCorruptStoreError } from './level-errors.ts'
-import { LevelFile, type LevelOptions } from './level-file.ts'
-import { readSpan } from './span-reader.ts'
+import { hasLostNumberedBatches, LEGACY_COUNTER_FILE } from './leveldb/legacy-counter.ts'
+import type { LevelReader } from './leveldb/guarded-level.ts'
+import type { LevelTuning } from './leveldb/level-binding.ts'
+import { createCorruptStoreError } from './leveldb/level-errors.ts'
+import { LevelFile, type LevelOptions } from './leveldb/level-file.ts'
+import { readSpan } from './leveldb/span-reader.ts'
 import type { Database, StateEntry } from './state-store.ts'
 import { Reader, Writer } from '../../base/bytes.ts'
 import { ALL_KEYS, StorageError } from '../../base/storage.ts'

@@ -7,7 +7,7 @@
 import { copyFile, link, mkdir, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { StorageError } from '../../base/storage.ts'
-import { OWNER_DIRECTORY } from './level-lock.ts'
+import { OWNER_DIRECTORY } from './leveldb/level-lock.ts'
 import { PRIVATE_DIRECTORY_MODE } from './private-files.ts'
 import { StateDatabase } from './state-database.ts'
 import { writeSynced } from './atomic-file.ts'
@@ -23,7 +23,7 @@ import {
   readLogFragment,
   skipBlockPadding,
   type LogFragment,
-} from './log-check.ts'
+} from './leveldb/log-check.ts'
 
 /**
  * LevelDB's lock file. The trial copy hard-links it, so opening the copy also locks the original.

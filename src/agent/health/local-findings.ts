@@ -1,11 +1,11 @@
 /**
  * The problems that this agent has detected in itself. Components report and clear them here. They
  * are gossiped as metadata, so that the doctor on every agent lists them
- * (`src/reports/findings-metadata.ts`).
+ * (`src/reports/metadata/findings-metadata.ts`).
  */
 import { FINDINGS_METADATA_KEY } from '../../base/metadata-keys.ts'
 import type { Finding, FindingCode } from '../../reports/finding.ts'
-import { encodeFindings } from '../../reports/findings-metadata.ts'
+import { encodeFindings } from '../../reports/metadata/findings-metadata.ts'
 import type { NodeCommand } from '../../node/node.ts'
 import type { Millis } from '../../base/machine.ts'
 import type { Scope, Timer } from '../system/scope.ts'

@@ -3,7 +3,7 @@
  * key encrypts, and all keys decrypt. An optional line `encryption MODE` sets the mode. Errors
  * never include a key, because they may be logged.
  */
-import { MAX_KEY_ID } from '../../reports/encryption-metadata.ts'
+import { MAX_KEY_ID } from '../../reports/metadata/encryption-metadata.ts'
 import { loadCrypto } from '../system/entropy.ts'
 
 /** In the order in which a running cluster moves through them to enable encryption. */

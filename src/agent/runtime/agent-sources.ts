@@ -1,7 +1,7 @@
 /** Creates what route handlers, the doctor and the metrics read of an agent. */
 import { resolve } from 'node:path'
 import type { Millis } from '../../base/machine.ts'
-import { Throughput } from '../api/throughput.ts'
+import { Throughput } from '../api/responses/throughput.ts'
 import { LiveSettings } from '../configuration/live-settings.ts'
 import { getManagedKeyringPath } from '../configuration/managed-keyring.ts'
 import type { AgentSources, FeatureState, Host } from '../feature.ts'

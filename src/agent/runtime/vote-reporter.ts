@@ -13,7 +13,7 @@ import {
   REPORTED_EPOCHS,
   shouldGossipVotes,
   type ReportedVote,
-} from '../../reports/vote-metadata.ts'
+} from '../../reports/metadata/vote-metadata.ts'
 
 type Publish = (key: ReservedKey, value: Uint8Array | null) => unknown
 

@@ -16,7 +16,7 @@ export const feature: Feature<KvState> = {
 
   async open(host) {
     if (host.configuration.externalData) {
-      const { openExternalDataPlane } = await import('./agent/open-external.ts')
+      const { openExternalDataPlane } = await import('./agent/external/open-external.ts')
       return openExternalDataPlane(host)
     }
     const { openEmbeddedDataPlane } = await import('./agent/open-embedded.ts')

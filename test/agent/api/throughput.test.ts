@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals'
-import { Throughput } from '../../../src/agent/api/throughput.ts'
+import { Throughput } from '../../../src/agent/api/responses/throughput.ts'
 
 test('Throughput counts requests in 10 s buckets for 10 minutes, and keeps cumulative totals', () => {
   let now = 1_000_000

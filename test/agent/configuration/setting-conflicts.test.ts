@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { loadConfiguration } from '../../../src/agent/configuration/configuration.ts'
 import { silentLog } from '../../../src/agent/events/log.ts'
 import { callAgent, parseApiUrl } from '../../../src/cli/client/api.ts'
-import { collectSelfReportedFindings } from '../../../src/reports/findings-metadata.ts'
+import { collectSelfReportedFindings } from '../../../src/reports/metadata/findings-metadata.ts'
 import { runAgent } from '../../../src/compose/agent.ts'
 import { until } from '../../harness/until.ts'
 

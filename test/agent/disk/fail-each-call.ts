@@ -7,7 +7,7 @@ import { constants } from 'node:os'
 import { join } from 'node:path'
 import { StateDatabase } from '../../../src/agent/disk/state-database.ts'
 import { ALL_KEYS } from '../../../src/base/storage.ts'
-import { LevelStorage } from '../../../src/features/kv/agent/level-storage.ts'
+import { LevelStorage } from '../../../src/features/kv/agent/leveldb/level-storage.ts'
 import { readEntries } from '../../features/kv/agent/zeroed-log.ts'
 
 interface Store {

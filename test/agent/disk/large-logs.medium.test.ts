@@ -11,7 +11,7 @@ import {
   readLog,
   readLogInParts,
   SECTOR_BYTES,
-} from '../../../src/agent/disk/log-check.ts'
+} from '../../../src/agent/disk/leveldb/log-check.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
 
 const BATCH_BYTES = 20_000

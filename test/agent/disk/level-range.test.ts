@@ -5,9 +5,9 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { at } from '../../../src/base/assert.ts'
-import { UNUSED_KEY } from '../../../src/agent/disk/guarded-level.ts'
-import { writeBatch, type LevelDatabase } from '../../../src/agent/disk/level-binding.ts'
-import { MAX_RANGE_READ_BYTES, readRange } from '../../../src/agent/disk/level-range.ts'
+import { UNUSED_KEY } from '../../../src/agent/disk/leveldb/guarded-level.ts'
+import { writeBatch, type LevelDatabase } from '../../../src/agent/disk/leveldb/level-binding.ts'
+import { MAX_RANGE_READ_BYTES, readRange } from '../../../src/agent/disk/leveldb/level-range.ts'
 import { ALL_KEYS } from '../../../src/base/storage.ts'
 
 const LARGE = MAX_RANGE_READ_BYTES + 1

@@ -7,9 +7,13 @@ import { ClassicLevel } from 'classic-level'
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { COMMIT_COUNTER_FILE } from '../../../src/agent/disk/commit-counter.ts'
+import { COMMIT_COUNTER_FILE } from '../../../src/agent/disk/leveldb/commit-counter.ts'
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.ts'
-import { LOG_BLOCK_BYTES, LOG_HEADER_BYTES, readLog } from '../../../src/agent/disk/log-check.ts'
+import {
+  LOG_BLOCK_BYTES,
+  LOG_HEADER_BYTES,
+  readLog,
+} from '../../../src/agent/disk/leveldb/log-check.ts'
 import {
   StateChecksum,
   StateDatabase,

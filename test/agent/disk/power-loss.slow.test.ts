@@ -16,7 +16,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { PREALLOCATED_LOG_BYTES } from '../../../src/agent/disk/log-check.ts'
+import { PREALLOCATED_LOG_BYTES } from '../../../src/agent/disk/leveldb/log-check.ts'
 import { ensureBuilt, freeBasePort, LiveCluster } from '../../harness/live-cluster.ts'
 import { until } from '../../harness/until.ts'
 

@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.ts'
-import { LevelStorage } from '../../../src/features/kv/agent/level-storage.ts'
+import { LevelStorage } from '../../../src/features/kv/agent/leveldb/level-storage.ts'
 import { RecordingFiles } from '../../../src/features/recording/agent/files.ts'
 import { MAGIC } from '../../../src/features/recording/agent/segment.ts'
 import { tornState, writeTornState } from './torn-state.ts'

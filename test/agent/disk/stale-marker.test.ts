@@ -4,7 +4,7 @@ import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.ts'
 import { readStaleDiskMarker } from '../../../src/agent/disk/rows-directory.ts'
-import { collectSelfReportedFindings } from '../../../src/reports/findings-metadata.ts'
+import { collectSelfReportedFindings } from '../../../src/reports/metadata/findings-metadata.ts'
 import { until } from '../../harness/until.ts'
 import { setUpAgentFixture } from '../agent-fixture.ts'
 

@@ -1,6 +1,6 @@
 /** Tests which waits count towards the time for which a snapshot may hold a write up. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
-import { WriteHolds } from '../../../src/agent/disk/write-holds.ts'
+import { WriteHolds } from '../../../src/agent/disk/leveldb/write-holds.ts'
 import { deferred } from '../../../src/agent/system/deferred.ts'
 
 let holds: WriteHolds

@@ -3,11 +3,11 @@ import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globa
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { LevelOptions } from '../../../src/agent/disk/level-file.ts'
-import { PREALLOCATED_LOG_BYTES } from '../../../src/agent/disk/log-check.ts'
+import type { LevelOptions } from '../../../src/agent/disk/leveldb/level-file.ts'
+import { PREALLOCATED_LOG_BYTES } from '../../../src/agent/disk/leveldb/log-check.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
-import { LevelStorage } from '../../../src/features/kv/agent/level-storage.ts'
-import { LevelWal } from '../../../src/features/kv/agent/level-wal.ts'
+import { LevelStorage } from '../../../src/features/kv/agent/leveldb/level-storage.ts'
+import { LevelWal } from '../../../src/features/kv/agent/leveldb/level-wal.ts'
 
 let directory = ''
 

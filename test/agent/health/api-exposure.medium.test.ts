@@ -14,7 +14,7 @@ import { configurationOf } from '../../../src/agent/configuration/configuration.
 import { silentLog } from '../../../src/agent/events/log.ts'
 import type { OperatorError } from '../../../src/agent/failure.ts'
 import { getExitCode } from '../../../src/agent/process/exit-codes.ts'
-import { collectSelfReportedFindings } from '../../../src/reports/findings-metadata.ts'
+import { collectSelfReportedFindings } from '../../../src/reports/metadata/findings-metadata.ts'
 import { runCli } from '../../../src/cli/run.ts'
 import { FakeContext } from '../../cli/fake-context.ts'
 import { until } from '../../harness/until.ts'

@@ -11,7 +11,7 @@ import {
   encodeFindings,
   collectSelfReportedFindings,
   getMismatchedAddresses,
-} from '../../../src/reports/findings-metadata.ts'
+} from '../../../src/reports/metadata/findings-metadata.ts'
 import type { NodeCommand } from '../../../src/node/node.ts'
 import type { MemberView } from '../../../src/gossip/view.ts'
 import { createTestScope } from '../test-scope.ts'

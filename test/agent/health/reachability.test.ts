@@ -10,7 +10,7 @@ import {
 } from '../../../src/agent/health/connectivity-monitor.ts'
 import type { Finding, FindingCode } from '../../../src/reports/finding.ts'
 import { createFinding } from '../../../src/reports/finding.ts'
-import { encodeFindings } from '../../../src/reports/findings-metadata.ts'
+import { encodeFindings } from '../../../src/reports/metadata/findings-metadata.ts'
 import { checkUnstableMembers } from '../../../src/reports/suspected.ts'
 import type { Identity } from '../../../src/gossip/identity.ts'
 import type { Evidence, GossipView, MemberView } from '../../../src/gossip/view.ts'

@@ -1,6 +1,6 @@
 /** Tests that a real agent finds a blocked link before anything needs that link. */
 import { expect, test } from '@jest/globals'
-import { decodeMemberFindings } from '../../../src/reports/findings-metadata.ts'
+import { decodeMemberFindings } from '../../../src/reports/metadata/findings-metadata.ts'
 import { until } from '../../harness/until.ts'
 import { setUpAgentFixture } from '../agent-fixture.ts'
 import { openSystemNode } from '../platform-pairs.ts'

@@ -13,7 +13,7 @@ import {
 } from './ring-helpers.ts'
 import { FINDINGS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
 import { createFinding } from '../../../src/reports/finding.ts'
-import { encodeFindings } from '../../../src/reports/findings-metadata.ts'
+import { encodeFindings } from '../../../src/reports/metadata/findings-metadata.ts'
 import { diagnoseAt } from './doctor-helpers.ts'
 import { nth, findEvents } from '../../gossip/simulated/cluster-helpers.ts'
 

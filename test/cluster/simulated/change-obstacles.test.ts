@@ -1,7 +1,7 @@
 /** The stop check, `moves` and the doctor agree on whether a change can proceed. */
 import { expect, test } from '@jest/globals'
 import { World } from '../../../simulations/engine/world.ts'
-import { createMovesReport } from '../../../src/agent/api/moves-report.ts'
+import { createMovesReport } from '../../../src/agent/api/responses/moves-report.ts'
 import { BUILD_METADATA_KEY, STREAMING_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
 import { encodeStreamProgress } from '../../../src/cluster/changes/wire/streaming-metadata.ts'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'

@@ -39,7 +39,7 @@ import {
   encodeStoreStatus,
   findMemberStore,
   redactStoreAddresses,
-} from '../../../src/reports/store-metadata.ts'
+} from '../../../src/reports/metadata/store-metadata.ts'
 import { networkTopologyStrategy } from '../../../src/ring/replication.ts'
 import { encodeCraftedMessage } from '../../gossip/simulated/crafted-messages.ts'
 import { sample } from '../../harness/soak.ts'

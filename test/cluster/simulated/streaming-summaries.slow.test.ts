@@ -10,7 +10,7 @@ import {
 } from '../../../simulations/engine/preloaded-ring.ts'
 import { runTimedStreams } from '../../../simulations/engine/timed-streams.ts'
 import type { World } from '../../../simulations/engine/world.ts'
-import { createMovesReport } from '../../../src/agent/api/moves-report.ts'
+import { createMovesReport } from '../../../src/agent/api/responses/moves-report.ts'
 import type { ApiSources } from '../../../src/agent/api/sources.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
 import { STORE_KIND_METADATA_KEY, STREAMING_METADATA_KEY } from '../../../src/base/metadata-keys.ts'

@@ -24,7 +24,7 @@ import {
   startJoiningHost,
   submitChange,
 } from './ring-helpers.ts'
-import { createMovesReport } from '../../../src/agent/api/moves-report.ts'
+import { createMovesReport } from '../../../src/agent/api/responses/moves-report.ts'
 import { createVirtualAgentSources, serveNow } from '../../agent/virtual-agent.ts'
 import type { NodeOptions } from '../../../src/node/node-components.ts'
 import { leaveRing } from '../../../src/agent/runtime/ring-departures.ts'

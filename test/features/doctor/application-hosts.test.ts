@@ -6,7 +6,7 @@ import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
 import { keepRootCauses } from '../../../src/features/doctor/core/root-causes.ts'
 import type { MemberView } from '../../../src/gossip/view.ts'
 import { createFinding, type Finding } from '../../../src/reports/finding.ts'
-import { encodeFindings } from '../../../src/reports/findings-metadata.ts'
+import { encodeFindings } from '../../../src/reports/metadata/findings-metadata.ts'
 import type { KeyMismatch } from '../../../src/reports/findings/security-findings.ts'
 import { bootstrapRing } from '../../cluster/fixture.ts'
 import {

@@ -1,6 +1,6 @@
 /** `murmur plan` on a running cluster must predict what the agents' own dry run predicts. */
 import { beforeAll, describe, expect, test } from '@jest/globals'
-import { createClusterReport } from '../../../src/agent/api/ring-reports.ts'
+import { createClusterReport } from '../../../src/agent/api/responses/ring-reports.ts'
 import { assertDefined, at } from '../../../src/base/assert.ts'
 import { Random } from '../../../src/base/random.ts'
 import { buildProgram } from '../../../src/cli/program.ts'

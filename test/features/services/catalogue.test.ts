@@ -19,7 +19,7 @@ import {
   encodeServices,
   encodeServiceHealth,
   listClusterServices,
-} from '../../../src/reports/service-metadata.ts'
+} from '../../../src/reports/metadata/service-metadata.ts'
 import { createTestScope } from '../../agent/test-scope.ts'
 
 const WEB = { id: 'web', name: 'web', host: '', port: 80, tags: [], texts: [] }

@@ -10,7 +10,7 @@ import {
   encodeServices,
   type AgentHealth,
   type PublishedService,
-} from '../../../src/reports/service-metadata.ts'
+} from '../../../src/reports/metadata/service-metadata.ts'
 
 // The formats of the released agents, which allow trailing bytes. Do not change them.
 const releasedServices = list(

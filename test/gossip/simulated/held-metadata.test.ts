@@ -5,7 +5,7 @@ import { World } from '../../../simulations/engine/world.ts'
 import { encodeLoad } from '../../../src/cluster/changes/wire/load-metadata.ts'
 import { findMetadataEntry } from '../../../src/gossip/wire/metadata-set.ts'
 import { createFinding } from '../../../src/reports/finding.ts'
-import { encodeFindings } from '../../../src/reports/findings-metadata.ts'
+import { encodeFindings } from '../../../src/reports/metadata/findings-metadata.ts'
 import { nth } from './cluster-helpers.ts'
 
 test('a held report does not overwrite a critical finding that was published after it (seed 1)', () => {

@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import { injectFault } from '../../../simulations/engine/fault.ts'
 import type { VirtualHost } from '../../../simulations/engine/host.ts'
 import type { World } from '../../../simulations/engine/world.ts'
-import { createGossipTable } from '../../../src/agent/api/gossip-table.ts'
+import { createGossipTable } from '../../../src/agent/api/responses/gossip-table.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
 import {
   findEvents,

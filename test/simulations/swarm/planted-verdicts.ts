@@ -39,7 +39,7 @@ export const verdictBugs: readonly PlantedBug[] = [
     bug: 'a safe stop counts on an external store that the others cannot reach',
     seed: 31,
     scenarioFilter: drillsFault('store down'),
-    file: 'reports/store-metadata.ts',
+    file: 'reports/metadata/store-metadata.ts',
     right: `new Set(reporters.flatMap(listUnreachable))`,
     wrong: `new Set(reporters.slice(0, 0).flatMap(listUnreachable))`,
   },

@@ -24,8 +24,8 @@ import type { Node } from '../../../../src/node/node.ts'
 import type { HostId } from '../../../../src/gossip/identity.ts'
 import type { Range } from '../../../../src/ring/range.ts'
 import type { ObservedDataPlane } from './observed-data-plane.ts'
-import { decodeMissedWrites } from '../../../../src/reports/missed-writes-metadata.ts'
-import { decodeRepairMetadata } from '../../../../src/reports/repair-metadata.ts'
+import { decodeMissedWrites } from '../../../../src/reports/metadata/missed-writes-metadata.ts'
+import { decodeRepairMetadata } from '../../../../src/reports/metadata/repair-metadata.ts'
 
 export class SimulatedMissedWriteTracker {
   /** The log as stored on disk. */

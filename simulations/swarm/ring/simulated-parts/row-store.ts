@@ -8,7 +8,7 @@ import { compareBytes } from '../../../../src/base/byte-order.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import type { StoreState } from '../../../../src/base/store-status.ts'
 import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.ts'
-import type { StoreIdentity } from '../../../../src/features/kv/agent/store-connection.ts'
+import type { StoreIdentity } from '../../../../src/features/kv/agent/external/store-connection.ts'
 import {
   findRejectingFence,
   withPresentedToken,

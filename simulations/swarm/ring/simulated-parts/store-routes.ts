@@ -4,17 +4,17 @@
  */
 import type { AgentAssembly } from '../../../../src/agent/assembly.ts'
 import { assertDefined } from '../../../../src/base/assert.ts'
-import { createClusterReport } from '../../../../src/agent/api/ring-reports.ts'
+import { createClusterReport } from '../../../../src/agent/api/responses/ring-reports.ts'
 import type { Entry } from '../../../../src/base/storage.ts'
 import type { StoreProbe, StoreProbeAnswer, StoreProgress } from '../../../../src/client/client.ts'
 import { findKeyspace } from '../../../../src/cluster/keyspace.ts'
 import { getClusterId, type RingRecord } from '../../../../src/cluster/record/record.ts'
-import type { ExternalDataPlane } from '../../../../src/features/kv/agent/external-data-plane.ts'
+import type { ExternalDataPlane } from '../../../../src/features/kv/agent/external/external-data-plane.ts'
 import {
   subscribeToStoreOrders,
   toStoreTask,
   type StoreOrder,
-} from '../../../../src/features/kv/agent/store-tasks.ts'
+} from '../../../../src/features/kv/agent/external/store-tasks.ts'
 import {
   computeRepairSegments,
   type RepairSegment,

@@ -2,7 +2,7 @@
  * The agent of a simulated process: the assembly on the simulator's platform. Like `start.ts`, it
  * creates its node from a configuration, and opens a list of features.
  */
-import { collectFindings } from '../../../../src/agent/api/ring-reports.ts'
+import { collectFindings } from '../../../../src/agent/api/responses/ring-reports.ts'
 import type { StopMode } from '../../../../src/agent/api/sources.ts'
 import { AgentAssembly } from '../../../../src/agent/assembly.ts'
 import {

@@ -3,7 +3,7 @@
  * would send. It polls only when the agent's record changes, so it adds no timer to a run.
  */
 import * as v from 'valibot'
-import { createMovesReport } from '../../../../src/agent/api/moves-report.ts'
+import { createMovesReport } from '../../../../src/agent/api/responses/moves-report.ts'
 import { toRecordJson } from '../../../../src/agent/api/record-stream.ts'
 import { changeSchemas } from '../../../../src/client/change-schemas.ts'
 import { ChangeTracker } from '../../../../src/client/change-tracker.ts'

@@ -12,7 +12,7 @@ import { LockError } from '../../locks/agent/lock-error.ts'
 import { HttpResponse } from '../../../agent/api/http-response.ts'
 import { toLockErrorResponse } from '../../locks/agent/lock-routes.ts'
 import { errorResponse } from '../../../agent/api/error-response.ts'
-import { collectFindings } from '../../../agent/api/ring-reports.ts'
+import { collectFindings } from '../../../agent/api/responses/ring-reports.ts'
 import type { AgentSources } from '../../../agent/feature.ts'
 import type { Term } from './document.ts'
 

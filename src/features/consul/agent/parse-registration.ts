@@ -1,7 +1,7 @@
 /** Converts Consul's service and check definitions to the agent's own. */
 import { splitAddress } from '../../../base/address.ts'
 import type { Millis } from '../../../base/machine.ts'
-import type { ServiceOptions } from '../../../reports/service-metadata.ts'
+import type { ServiceOptions } from '../../../reports/metadata/service-metadata.ts'
 import {
   DEFAULT_CHECK_POLICY,
   type HttpProbe,

@@ -5,7 +5,7 @@ import type {
   CheckStatus,
   DetailedServiceInstance,
   ServiceOptions,
-} from '../../../reports/service-metadata.ts'
+} from '../../../reports/metadata/service-metadata.ts'
 import type { CatalogueNode } from '../../services/agent/catalogue-members.ts'
 
 export const DEFAULT_SERVICE_OPTIONS: ServiceOptions = {

@@ -4,7 +4,7 @@
  * that the ring tolerates, and `needed` lists the nodes that must not stop.
  */
 import { isLiveMember } from '../../../gossip/member-status.ts'
-import { collectFindings, getRecentActivity } from '../../../agent/api/ring-reports.ts'
+import { collectFindings, getRecentActivity } from '../../../agent/api/responses/ring-reports.ts'
 import type { AgentSources } from '../../../agent/feature.ts'
 import { createAdvice, toApiStep } from '../../../base/advice.ts'
 import { summarizeImpact } from '../../common/core/diagnosis/impact.ts'

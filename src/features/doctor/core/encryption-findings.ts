@@ -14,7 +14,7 @@ import {
   findEncryptionState,
   MAX_KEY_ID,
   type EncryptionState,
-} from '../../../reports/encryption-metadata.ts'
+} from '../../../reports/metadata/encryption-metadata.ts'
 import { createFinding, type Finding } from '../../../reports/finding.ts'
 import { withVerb } from '../../../reports/findings/definition.ts'
 import type { AwaitedNodes, RotationStage } from '../../../reports/findings/security-findings.ts'

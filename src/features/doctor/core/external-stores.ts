@@ -3,7 +3,7 @@ import { findMetadataValue } from '../../../base/metadata-keys.ts'
 import { findRingMember, type RingRecord } from '../../../cluster/record/record.ts'
 import { createFinding, type Finding } from '../../../reports/finding.ts'
 import { adviseOnChangedStore } from '../../common/core/diagnosis/member-advice.ts'
-import { hasReported } from '../../../reports/findings-metadata.ts'
+import { hasReported } from '../../../reports/metadata/findings-metadata.ts'
 import type { Outage } from '../../../reports/outage.ts'
 import { createRepairStatus } from '../../../reports/repair-status.ts'
 import { decodeReplicaState } from '../../../reports/replica-state.ts'
@@ -12,7 +12,7 @@ import {
   awaitsStoreReport,
   findDownStores,
   findMemberStore,
-} from '../../../reports/store-metadata.ts'
+} from '../../../reports/metadata/store-metadata.ts'
 import { isLiveMember } from '../../../gossip/member-status.ts'
 import type { GossipView, MemberView } from '../../../gossip/view.ts'
 import { adviseStoreStart } from '../../../reports/findings/store-findings.ts'

@@ -15,7 +15,7 @@ import {
 import { listRejoinAsNewNodeSteps } from '../../../cluster/recovery-advice.ts'
 import { adviseRemoteDoctor } from '../../../reports/outage.ts'
 import { createFinding, type Finding } from '../../../reports/finding.ts'
-import { getMismatchedAddresses } from '../../../reports/findings-metadata.ts'
+import { getMismatchedAddresses } from '../../../reports/metadata/findings-metadata.ts'
 import { findActivePeersInOtherRings } from '../../../reports/no-ring.ts'
 import type { RingView } from '../../../reports/ring-view.ts'
 

@@ -8,7 +8,7 @@ import { findBannedNode, findRingMember, type RingRecord } from '../../../cluste
 import { getCommandLineName, listRejoinAsNewNodeSteps } from '../../../cluster/recovery-advice.ts'
 import { adviseOnJoinObstacle } from '../../../reports/blocked-changes.ts'
 import { createFinding, type Finding } from '../../../reports/finding.ts'
-import { decodeMemberFindings } from '../../../reports/findings-metadata.ts'
+import { decodeMemberFindings } from '../../../reports/metadata/findings-metadata.ts'
 import { findHostsInOtherRings, JOINS_AUTOMATICALLY } from '../../../reports/no-ring.ts'
 import type { RingAssessment } from './ring-assessment.ts'
 import { isStandby } from '../../../cluster/changes/wire/standby-metadata.ts'

@@ -12,7 +12,7 @@ import { splitMove, selectPartsOf, toMoveId } from '../../../cluster/record/batc
 import type { EncodedRecord } from '../../../cluster/record/record-codec.ts'
 import type { Move, RingRecord } from '../../../cluster/record/record.ts'
 import { createFinding, type Finding } from '../../../reports/finding.ts'
-import { hasReported } from '../../../reports/findings-metadata.ts'
+import { hasReported } from '../../../reports/metadata/findings-metadata.ts'
 import { getCommandLineName, listStaleJoinerSteps } from '../../../cluster/recovery-advice.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import type { BlockedChange } from '../../../cluster/plan/planner-result.ts'

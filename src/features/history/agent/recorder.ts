@@ -14,7 +14,7 @@ import type { HostId, Identity } from '../../../gossip/identity.ts'
 import { isExpectedBack } from '../../../gossip/role.ts'
 import type { Evidence } from '../../../gossip/view.ts'
 import type { NodeEvent } from '../../../node/node.ts'
-import { decodeFindings } from '../../../reports/findings-metadata.ts'
+import { decodeFindings } from '../../../reports/metadata/findings-metadata.ts'
 import { wasStopPlanned } from '../../../reports/stability.ts'
 import type { RecordedEntry, Topic } from '../core/entry.ts'
 

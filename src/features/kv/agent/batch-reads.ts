@@ -1,7 +1,7 @@
 /** Streams the results of a batch read as JSON, with bounded memory. */
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import type { HttpResponse } from '../../../agent/api/http-response.ts'
-import type { RowRequestKind } from '../../../agent/api/throughput.ts'
+import type { RowRequestKind } from '../../../agent/api/responses/throughput.ts'
 import { within } from '../../../agent/system/deferred.ts'
 import type { KeyValue } from '../core/requests/key-value.ts'
 import { BUSY } from './row-errors.ts'

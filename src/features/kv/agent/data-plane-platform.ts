@@ -16,7 +16,7 @@ import type { RowServicesDeps } from '../core/row-services.ts'
 import type { VersionedStore } from '../core/store/versioned-store.ts'
 import type { StreamingJournal } from '../core/streaming/streaming-journal.ts'
 import type { LossMarker } from './lost-rows.ts'
-import type { StoreIdentityFile } from './store-connection.ts'
+import type { StoreIdentityFile } from './external/store-connection.ts'
 
 /** The part of an agent that its data plane uses. */
 export interface DataPlaneHost extends Pick<

@@ -17,7 +17,7 @@ import { ALL_KEYS, CorruptRowError, StorageError, type Storage } from '../../../
 import { readJsonFile, replaceFile } from '../../../agent/disk/atomic-file.ts'
 import { OperatorError } from '../../../agent/failure.ts'
 import { findFirstKey } from '../core/corrupt-row-scan.ts'
-import { writeDowngradeBlocker } from './level-storage.ts'
+import { writeDowngradeBlocker } from './leveldb/level-storage.ts'
 import { stripValueChecksum } from './checksummed-storage.ts'
 import type { Sentinel } from './supervised-engine.ts'
 

@@ -6,8 +6,8 @@ import type { StoreReplica } from '../core/repair/store-replica.ts'
 import type { KeyValue } from '../core/requests/key-value.ts'
 import type { Snapshots } from '../core/streaming/snapshots.ts'
 import type { KeySampler } from './key-sampler.ts'
-import type { StoreConnection } from './store-connection.ts'
-import type { StoreProber } from './store-prober.ts'
+import type { StoreConnection } from './external/store-connection.ts'
+import type { StoreProber } from './external/store-prober.ts'
 
 export interface RowStores {
   /** Absent without --kv. */

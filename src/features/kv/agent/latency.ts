@@ -4,7 +4,7 @@
  */
 import { noRingResponse } from '../../../agent/api/error-response.ts'
 import { HttpResponse } from '../../../agent/api/http-response.ts'
-import { RECENT_SECONDS, type Throughput } from '../../../agent/api/throughput.ts'
+import { RECENT_SECONDS, type Throughput } from '../../../agent/api/responses/throughput.ts'
 import type { AgentSources } from '../../../agent/feature.ts'
 import {
   encodeToBytes,
@@ -20,7 +20,7 @@ import {
 import { compareNatural } from '../../../base/natural-order.ts'
 import { unknownMethodError, type Service } from '../../../base/rpc.ts'
 import type { LatencyResponse } from '../../../client/row-schemas.ts'
-import { hasReported } from '../../../reports/findings-metadata.ts'
+import { hasReported } from '../../../reports/metadata/findings-metadata.ts'
 import { callPeer, surveyAgents } from './agent-survey.ts'
 
 export const LATENCY_SERVICE = 'latency'

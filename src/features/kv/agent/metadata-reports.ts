@@ -26,7 +26,10 @@ import {
   type KeyspaceSizes,
 } from '../../../cluster/changes/wire/load-metadata.ts'
 import { getKeyspaceLabel, type RecordKeyspace } from '../../../cluster/record/record.ts'
-import { encodeRepairMetadata, type RepairMetadata } from '../../../reports/repair-metadata.ts'
+import {
+  encodeRepairMetadata,
+  type RepairMetadata,
+} from '../../../reports/metadata/repair-metadata.ts'
 import type { Scope } from '../../../agent/system/scope.ts'
 import { getKeyspaceSpan } from '../core/row.ts'
 import type { DataPlaneHost, RowDisk } from './data-plane-platform.ts'

@@ -6,13 +6,13 @@ import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Engine, OpenEngine, StorageError } from '../../../base/storage.ts'
 import { DiskReserve } from '../../../agent/disk/free-space.ts'
-import { toStorageError } from '../../../agent/disk/level-errors.ts'
+import { toStorageError } from '../../../agent/disk/leveldb/level-errors.ts'
 import { PRIVATE_DIRECTORY_MODE } from '../../../agent/disk/private-files.ts'
 import { errorMessage } from '../../../base/error-details.ts'
 import { OperatorError } from '../../../agent/failure.ts'
 import { verifyEngineId, readEngineIdFile, createEngineSentinel } from './engine-id.ts'
 import { EngineStorage } from './supervised-engine.ts'
-import { LevelStorage } from './level-storage.ts'
+import { LevelStorage } from './leveldb/level-storage.ts'
 
 export type AgentStorage = LevelStorage | EngineStorage
 

@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import { HttpResponse } from '../../../agent/api/http-response.ts'
 import { rejectUnknownField } from '../../../agent/api/request-validation.ts'
-import type { RowRequestKind } from '../../../agent/api/throughput.ts'
+import type { RowRequestKind } from '../../../agent/api/responses/throughput.ts'
 import { assertDefined, at } from '../../../base/assert.ts'
 import { tryParseJson } from '../../../base/json.ts'
 import { MAX_API_BATCH_ROWS, requestSchemas } from '../../../client/request-schemas.ts'

@@ -7,7 +7,7 @@ import { STALL_TIMEOUT_MS, type WriteDelay } from '../core/store/stall-detector.
 import type { AdvisedStep } from '../../../base/advice.ts'
 import { DEFAULT_ROW_TIMEOUT_MS } from '../../../base/row-timeout.ts'
 import type { StorageError } from '../../../base/storage.ts'
-import { WRITE_DELAY_ADVICE } from '../../../agent/disk/level-errors.ts'
+import { WRITE_DELAY_ADVICE } from '../../../agent/disk/leveldb/level-errors.ts'
 import { withRowsLostCondition } from '../../../agent/disk/rows-directory.ts'
 import type { Log } from '../../../agent/events/log.ts'
 import type { FindingReporter } from '../../../agent/health/local-findings.ts'

@@ -3,10 +3,10 @@
  * log is deleted, which is safe: streaming then restarts from the beginning.
  */
 import { rm } from 'node:fs/promises'
-import type { LevelOptions } from '../../../agent/disk/level-file.ts'
+import type { LevelOptions } from '../../../agent/disk/leveldb/level-file.ts'
 import { StorageError } from '../../../base/storage.ts'
 import { StreamingJournal } from '../core/streaming/streaming-journal.ts'
-import { LevelWal } from './level-wal.ts'
+import { LevelWal } from './leveldb/level-wal.ts'
 
 export interface StreamingLog {
   readonly wal: LevelWal

@@ -17,7 +17,7 @@ import {
 import { formatKeyLabel, generateKey, type Key } from '../../../agent/keys/keyring.ts'
 import { OperatorError } from '../../../agent/failure.ts'
 import { coreAgentSettings } from '../../../agent/configuration/settings.ts'
-import { parseEncryptionState } from '../../../reports/encryption-metadata.ts'
+import { parseEncryptionState } from '../../../reports/metadata/encryption-metadata.ts'
 import {
   FLAG_BY_STORE_KIND,
   NO_KEY_FLAGS,

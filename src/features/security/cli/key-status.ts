@@ -4,7 +4,7 @@
  */
 import { ENCRYPTION_METADATA_KEY } from '../../../base/metadata-keys.ts'
 import { escapeDeep } from '../../../base/escape-text.ts'
-import { parseEncryptionState } from '../../../reports/encryption-metadata.ts'
+import { parseEncryptionState } from '../../../reports/metadata/encryption-metadata.ts'
 import { callAgent } from '../../../cli/client/api.ts'
 import type { CommandContext } from '../../../cli/command-context.ts'
 import { compareNatural } from '../../../base/natural-order.ts'

@@ -16,7 +16,7 @@ import {
   formatEncryptionState,
   findEncryptionState,
   type EncryptionState,
-} from '../../../reports/encryption-metadata.ts'
+} from '../../../reports/metadata/encryption-metadata.ts'
 import type { Counter } from '../../../agent/system/counter.ts'
 import { monotonic } from '../../../agent/system/clock.ts'
 import type { Configuration } from '../../../agent/configuration/configuration.ts'

@@ -5,7 +5,7 @@
  */
 import { ENCRYPTION_METADATA_KEY } from '../../../base/metadata-keys.ts'
 import { formatKeyLabel, type Keyring, type Mode } from '../../../agent/keys/keyring.ts'
-import { formatEncryptionState } from '../../../reports/encryption-metadata.ts'
+import { formatEncryptionState } from '../../../reports/metadata/encryption-metadata.ts'
 import type {
   MemberEncryption,
   MemberEncryptionHost,

@@ -17,7 +17,7 @@ import type { Millis } from '../../../base/machine.ts'
 import { isFailedGossipOnly } from '../../../gossip/gossip-only.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import type { GossipView, MemberView } from '../../../gossip/view.ts'
-import { findEncryptionState } from '../../../reports/encryption-metadata.ts'
+import { findEncryptionState } from '../../../reports/metadata/encryption-metadata.ts'
 import {
   deriveKey,
   KEY_BYTES,

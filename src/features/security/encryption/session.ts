@@ -11,7 +11,7 @@
 import { createHmac, createSecretKey, randomBytes, timingSafeEqual } from 'node:crypto'
 import type { KeyObject } from 'node:crypto'
 import { deriveKey, type Key } from '../../../agent/keys/keyring.ts'
-import { LOOPBACK_KEY_ID } from '../../../reports/encryption-metadata.ts'
+import { LOOPBACK_KEY_ID } from '../../../reports/metadata/encryption-metadata.ts'
 
 export const SESSION_OFFSET = 2
 /** The end of the session ID in the header. Two zero bytes follow, to pad the nonce. */

@@ -12,7 +12,7 @@ import {
   getMemberHealth,
   listMemberServices,
   type DetailedServiceInstance,
-} from '../../../reports/service-metadata.ts'
+} from '../../../reports/metadata/service-metadata.ts'
 
 /** A member that has not left or been removed. */
 export interface CatalogueNode extends Pick<

@@ -1,6 +1,9 @@
 /** Gossips the health of an agent's services, and limits updates that change only check output. */
 import type { Millis } from '../../../base/machine.ts'
-import { encodeServiceHealth, type AgentHealth } from '../../../reports/service-metadata.ts'
+import {
+  encodeServiceHealth,
+  type AgentHealth,
+} from '../../../reports/metadata/service-metadata.ts'
 
 /**
  * The backoff for updates that change only a check's output. Some outputs contain the time, and

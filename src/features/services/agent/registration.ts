@@ -3,7 +3,10 @@ import * as v from 'valibot'
 import type { ServiceSetting } from '../../../agent/configuration/service-setting.ts'
 import { joinAddress } from '../../../base/address.ts'
 import type { Millis } from '../../../base/machine.ts'
-import type { PublishedService, ServiceOptions } from '../../../reports/service-metadata.ts'
+import type {
+  PublishedService,
+  ServiceOptions,
+} from '../../../reports/metadata/service-metadata.ts'
 
 const HttpProbe = v.object({
   type: v.literal('http'),

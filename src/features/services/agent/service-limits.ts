@@ -7,7 +7,7 @@ import {
   MAX_SERVICE_TEXT_BYTES,
   MAX_SERVICES,
   type PublishedService,
-} from '../../../reports/service-metadata.ts'
+} from '../../../reports/metadata/service-metadata.ts'
 
 /**
  * @param quota the bytes of metadata that the agent may publish

@@ -19,7 +19,7 @@ import {
   encodeServices,
   type PublishedService,
   type UnhealthyService,
-} from '../../../reports/service-metadata.ts'
+} from '../../../reports/metadata/service-metadata.ts'
 import { OperatorError } from '../../../agent/failure.ts'
 import type { FindingReporter } from '../../../agent/health/local-findings.ts'
 import { isLocalAddress } from '../../../agent/net/advertised-address.ts'

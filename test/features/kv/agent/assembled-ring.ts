@@ -14,11 +14,11 @@ import type { Millis } from '../../../../src/base/machine.ts'
 import { FINDINGS_METADATA_KEY, REPAIR_METADATA_KEY } from '../../../../src/base/metadata-keys.ts'
 import { Random } from '../../../../src/base/random.ts'
 import { readUtf8 } from '../../../../src/base/utf8.ts'
-import { decodeFindings } from '../../../../src/reports/findings-metadata.ts'
+import { decodeFindings } from '../../../../src/reports/metadata/findings-metadata.ts'
 import {
   decodeRepairMetadata,
   type RepairMetadata,
-} from '../../../../src/reports/repair-metadata.ts'
+} from '../../../../src/reports/metadata/repair-metadata.ts'
 
 const TIMEOUT_MS: Millis = 60_000
 const POLL_INTERVAL_MS: Millis = 50

@@ -16,7 +16,7 @@ import {
 } from '../../../../src/base/metadata-keys.ts'
 import { decodeLoad } from '../../../../src/cluster/changes/wire/load-metadata.ts'
 import { EmbeddedDataPlane } from '../../../../src/features/kv/agent/rows-data-plane.ts'
-import { decodeMissedWrites } from '../../../../src/reports/missed-writes-metadata.ts'
+import { decodeMissedWrites } from '../../../../src/reports/metadata/missed-writes-metadata.ts'
 import { AssembledRing } from './assembled-ring.ts'
 
 afterEach(() => {

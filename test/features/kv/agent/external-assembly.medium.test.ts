@@ -14,7 +14,7 @@ import {
 } from '../../../../src/base/metadata-keys.ts'
 import { decodeLoad } from '../../../../src/cluster/changes/wire/load-metadata.ts'
 import { decodeStreamProgress } from '../../../../src/cluster/changes/wire/streaming-metadata.ts'
-import { encodeStoreStatus } from '../../../../src/reports/store-metadata.ts'
+import { encodeStoreStatus } from '../../../../src/reports/metadata/store-metadata.ts'
 import type { StoreState } from '../../../../src/base/store-status.ts'
 import { AssembledRing } from './assembled-ring.ts'
 

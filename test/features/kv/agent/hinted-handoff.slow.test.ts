@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runAgent, type Agent } from '../../../../src/compose/agent.ts'
 import { configurationOf } from '../../../../src/agent/configuration/configuration.ts'
-import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.ts'
+import { LevelStorage } from '../../../../src/features/kv/agent/leveldb/level-storage.ts'
 import { ALL_ROWS } from '../../../../src/features/kv/core/row.ts'
 import { until } from '../../../harness/until.ts'
 

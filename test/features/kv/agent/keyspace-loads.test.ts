@@ -19,7 +19,7 @@ import {
 import { createChangePreview } from '../../../../src/cluster/changes/preview/dry-run.ts'
 import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.ts'
 import { getKeyspaceLabel, type RecordKeyspace } from '../../../../src/cluster/record/record.ts'
-import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.ts'
+import { LevelStorage } from '../../../../src/features/kv/agent/leveldb/level-storage.ts'
 import { LoadReporter } from '../../../../src/features/kv/agent/metadata-reports.ts'
 import { ALL_ROWS } from '../../../../src/features/kv/core/row.ts'
 import { simpleStrategy } from '../../../../src/ring/replication.ts'

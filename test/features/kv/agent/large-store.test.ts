@@ -5,11 +5,11 @@ import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DiskReserve } from '../../../../src/agent/disk/free-space.ts'
-import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.ts'
+import { LevelStorage } from '../../../../src/features/kv/agent/leveldb/level-storage.ts'
 import {
   LogPreallocator,
   PREALLOCATION_INTERVAL_WRITES,
-} from '../../../../src/features/kv/agent/log-preallocator.ts'
+} from '../../../../src/features/kv/agent/leveldb/log-preallocator.ts'
 
 const TABLES = 400
 const TABLE_BYTES = 4 * 2 ** 20

@@ -12,7 +12,7 @@ import type { Entry, Span } from '../../../../src/base/storage.ts'
 import {
   LevelStorage,
   type LevelStorageOptions,
-} from '../../../../src/features/kv/agent/level-storage.ts'
+} from '../../../../src/features/kv/agent/leveldb/level-storage.ts'
 import { sample } from '../../../harness/soak.ts'
 import { readTableBoundaries } from './split-keys.ts'
 

@@ -4,9 +4,9 @@ import { ClassicLevel } from 'classic-level'
 import { mkdtemp, readdir, rm, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { listLogs } from '../../../../src/agent/disk/level-logs.ts'
+import { listLogs } from '../../../../src/agent/disk/leveldb/level-logs.ts'
 import { deferred } from '../../../../src/agent/system/deferred.ts'
-import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.ts'
+import { LevelStorage } from '../../../../src/features/kv/agent/leveldb/level-storage.ts'
 
 const MIB = 2 ** 20
 const ROW = { key: Uint8Array.of(1), value: new Uint8Array(6 * MIB) }

@@ -8,18 +8,18 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from
 import { truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { COMMIT_COUNTER_FILE } from '../../../../src/agent/disk/commit-counter.ts'
+import { COMMIT_COUNTER_FILE } from '../../../../src/agent/disk/leveldb/commit-counter.ts'
 import {
   LOG_BLOCK_BYTES,
   PREALLOCATED_LOG_BYTES,
   SECTOR_BYTES,
-} from '../../../../src/agent/disk/log-check.ts'
+} from '../../../../src/agent/disk/leveldb/log-check.ts'
 import { assertDefined } from '../../../../src/base/assert.ts'
 import { Random } from '../../../../src/base/random.ts'
 import { ALL_KEYS, type Entry } from '../../../../src/base/storage.ts'
-import { MAX_READ_AHEAD_ENTRIES } from '../../../../src/features/kv/agent/level-engine.ts'
-import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.ts'
-import { PREALLOCATION_INTERVAL_WRITES } from '../../../../src/features/kv/agent/log-preallocator.ts'
+import { MAX_READ_AHEAD_ENTRIES } from '../../../../src/features/kv/agent/leveldb/level-engine.ts'
+import { LevelStorage } from '../../../../src/features/kv/agent/leveldb/level-storage.ts'
+import { PREALLOCATION_INTERVAL_WRITES } from '../../../../src/features/kv/agent/leveldb/log-preallocator.ts'
 import { readEntries } from './zeroed-log.ts'
 
 const testOnLinux = process.platform === 'linux' ? test : test.skip

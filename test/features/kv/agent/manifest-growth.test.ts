@@ -3,10 +3,10 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdtemp, rm, stat, truncate } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { readManifestName } from '../../../../src/agent/disk/level-manifest.ts'
+import { readManifestName } from '../../../../src/agent/disk/leveldb/level-manifest.ts'
 import { ALL_KEYS } from '../../../../src/base/storage.ts'
-import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.ts'
-import { MAX_MANIFEST_GROWTH_BYTES } from '../../../../src/features/kv/agent/manifest-growth.ts'
+import { LevelStorage } from '../../../../src/features/kv/agent/leveldb/level-storage.ts'
+import { MAX_MANIFEST_GROWTH_BYTES } from '../../../../src/features/kv/agent/leveldb/manifest-growth.ts'
 
 const key = Uint8Array.of(1)
 

@@ -1,6 +1,6 @@
 /** Tests the in-memory cache of recently written and read rows. */
 import { expect, test } from '@jest/globals'
-import { LevelEngine } from '../../../../src/features/kv/agent/level-engine.ts'
+import { LevelEngine } from '../../../../src/features/kv/agent/leveldb/level-engine.ts'
 import { ChecksummedStorage } from '../../../../src/features/kv/agent/checksummed-storage.ts'
 import { hashCacheKey } from '../../../../src/features/kv/agent/row-cache.ts'
 import { at } from '../../../../src/base/assert.ts'
@@ -10,7 +10,7 @@ import {
   type Change,
   type Engine,
 } from '../../../../src/base/storage.ts'
-import { LevelFile } from '../../../../src/agent/disk/level-file.ts'
+import { LevelFile } from '../../../../src/agent/disk/leveldb/level-file.ts'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

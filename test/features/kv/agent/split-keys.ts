@@ -1,8 +1,8 @@
 /** Finds LevelDB's fault in a manifest, with a decoder that the product does not use. */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { readManifestName } from '../../../../src/agent/disk/level-manifest.ts'
-import { readLog } from '../../../../src/agent/disk/log-check.ts'
+import { readManifestName } from '../../../../src/agent/disk/leveldb/level-manifest.ts'
+import { readLog } from '../../../../src/agent/disk/leveldb/log-check.ts'
 import { Reader } from '../../../../src/base/bytes.ts'
 
 const TAG_NEW_TABLE = 7

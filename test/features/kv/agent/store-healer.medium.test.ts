@@ -6,20 +6,20 @@ import { readFileSync, statSync } from 'node:fs'
 import { mkdtemp, readdir, rm, truncate } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { LevelDatabase } from '../../../../src/agent/disk/level-binding.ts'
-import { listLogs } from '../../../../src/agent/disk/level-logs.ts'
+import type { LevelDatabase } from '../../../../src/agent/disk/leveldb/level-binding.ts'
+import { listLogs } from '../../../../src/agent/disk/leveldb/level-logs.ts'
 import { deferred } from '../../../../src/agent/system/deferred.ts'
 import { ALL_KEYS } from '../../../../src/base/storage.ts'
 import { stripValueChecksum } from '../../../../src/features/kv/agent/checksummed-storage.ts'
 import {
   readHealingProgress,
   writeHealingProgress,
-} from '../../../../src/features/kv/agent/healing-record.ts'
-import { planHealing } from '../../../../src/features/kv/agent/healing-steps.ts'
+} from '../../../../src/features/kv/agent/leveldb/healing-record.ts'
+import { planHealing } from '../../../../src/features/kv/agent/leveldb/healing-steps.ts'
 import {
   LevelStorage,
   type LevelStorageOptions,
-} from '../../../../src/features/kv/agent/level-storage.ts'
+} from '../../../../src/features/kv/agent/leveldb/level-storage.ts'
 import { until } from '../../../harness/until.ts'
 import { FIXTURES, getArchivePath, KEY, type Fixture } from './hidden-rows/fixtures.ts'
 import { mustExist } from './must-exist.ts'

@@ -1,7 +1,7 @@
 /** Tests the probes of an external store, with timers that the test fires. */
 import { expect, jest, test } from '@jest/globals'
 import type { StoreProbe } from '../../../../src/client/client.ts'
-import { StoreProber } from '../../../../src/features/kv/agent/store-prober.ts'
+import { StoreProber } from '../../../../src/features/kv/agent/external/store-prober.ts'
 
 const SERVING = { serving: true }
 const POLLS_PER_MONTH = (30 * 86_400) / 2

@@ -7,7 +7,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openStreamingLog } from '../../../../src/features/kv/agent/streaming-log.ts'
-import { LevelWal } from '../../../../src/features/kv/agent/level-wal.ts'
+import { LevelWal } from '../../../../src/features/kv/agent/leveldb/level-wal.ts'
 
 const transfer = { move: 'm1', spanId: 'shop (0, 1] 0', source: 'c' }
 

@@ -2,7 +2,7 @@
  * A child process that writes batches and prints the number of each durable one, until it is killed
  * or the disk has been full three times.
  */
-import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.ts'
+import { LevelStorage } from '../../../../src/features/kv/agent/leveldb/level-storage.ts'
 import { batchesForever } from '../../../../src/features/kv/core/contract/engine-contract.ts'
 import { StorageError } from '../../../../src/base/storage.ts'
 

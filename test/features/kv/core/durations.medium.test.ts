@@ -23,11 +23,11 @@ import { hostIdFromWords } from '../../../../src/gossip/identity.ts'
 import {
   decodeMissedWrites,
   encodeMissedWrites,
-} from '../../../../src/reports/missed-writes-metadata.ts'
+} from '../../../../src/reports/metadata/missed-writes-metadata.ts'
 import {
   decodeRepairMetadata,
   encodeRepairMetadata,
-} from '../../../../src/reports/repair-metadata.ts'
+} from '../../../../src/reports/metadata/repair-metadata.ts'
 import { anyCount, anySpan, forAll } from '../../../harness/spans.ts'
 import { ManualClock } from './manual-clock.ts'
 

@@ -9,7 +9,7 @@ import {
 import { assertDefined } from '../../../../src/base/assert.ts'
 import type { NodeCommand, NodeEvent } from '../../../../src/node/node.ts'
 import { encodeRecord } from '../../../../src/cluster/record/record-codec.ts'
-import { encodeRepairMetadata } from '../../../../src/reports/repair-metadata.ts'
+import { encodeRepairMetadata } from '../../../../src/reports/metadata/repair-metadata.ts'
 import { computeRepairSegments } from '../../../../src/features/kv/core/repair/segment.ts'
 import {
   ExternalStore,

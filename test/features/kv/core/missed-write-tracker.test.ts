@@ -12,7 +12,7 @@ import {
   encodeMissedWrites,
   collectMissedWrites,
   type MissedWrites,
-} from '../../../../src/reports/missed-writes-metadata.ts'
+} from '../../../../src/reports/metadata/missed-writes-metadata.ts'
 import type { EncodedRecord } from '../../../../src/cluster/record/record-codec.ts'
 import { getKeyspaceLabel } from '../../../../src/cluster/record/record.ts'
 import type { GossipView, MemberView } from '../../../../src/gossip/view.ts'

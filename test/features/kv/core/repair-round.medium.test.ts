@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { assertDefined } from '../../../../src/base/assert.ts'
 import { compareBytes } from '../../../../src/base/byte-order.ts'
 import { Random } from '../../../../src/base/random.ts'
-import { LevelStorage } from '../../../../src/features/kv/agent/level-storage.ts'
+import { LevelStorage } from '../../../../src/features/kv/agent/leveldb/level-storage.ts'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
 import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.ts'
 import {

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { ENCRYPTION_METADATA_KEY } from '../../../../src/base/metadata-keys.ts'
 import { detectOneSidedEncryption } from '../../../../src/features/security/encryption/one-sided-encryption.ts'
 import type { Agent } from '../../../../src/compose/agent.ts'
-import { collectSelfReportedFindings } from '../../../../src/reports/findings-metadata.ts'
+import { collectSelfReportedFindings } from '../../../../src/reports/metadata/findings-metadata.ts'
 import { until } from '../../../harness/until.ts'
 import { setUpAgentFixture } from '../../../agent/agent-fixture.ts'
 

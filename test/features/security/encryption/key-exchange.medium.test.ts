@@ -14,7 +14,7 @@ import {
 } from '../../../../src/features/security/encryption/key-rotation.ts'
 import { generateKey, type Key, type Keyring } from '../../../../src/agent/keys/keyring.ts'
 import { assertDefined } from '../../../../src/base/assert.ts'
-import { formatEncryptionState } from '../../../../src/reports/encryption-metadata.ts'
+import { formatEncryptionState } from '../../../../src/reports/metadata/encryption-metadata.ts'
 import type { MetadataEntryView, GossipView, MemberView } from '../../../../src/gossip/view.ts'
 
 type PeerState = Pick<MemberView, 'facts' | 'gone'>

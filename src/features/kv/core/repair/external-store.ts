@@ -11,7 +11,7 @@ import {
 } from '../../../../base/metadata-keys.ts'
 import type { HostId } from '../../../../gossip/identity.ts'
 import { encodeCaughtUpGeneration } from '../../../../cluster/changes/wire/caught-up-metadata.ts'
-import { decodeRepairMetadata } from '../../../../reports/repair-metadata.ts'
+import { decodeRepairMetadata } from '../../../../reports/metadata/repair-metadata.ts'
 import type { ReplicaState } from '../../../../reports/replica-state.ts'
 import { getLocalState, StatePublisher } from '../local-state.ts'
 import { ClusterView } from '../cluster-view.ts'

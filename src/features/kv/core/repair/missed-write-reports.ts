@@ -5,8 +5,8 @@
 import type { Millis } from '../../../../base/machine.ts'
 import { MISSED_WRITES_METADATA_KEY, REPAIR_METADATA_KEY } from '../../../../base/metadata-keys.ts'
 import type { HostId } from '../../../../gossip/identity.ts'
-import { decodeMissedWrites } from '../../../../reports/missed-writes-metadata.ts'
-import { decodeRepairMetadata } from '../../../../reports/repair-metadata.ts'
+import { decodeMissedWrites } from '../../../../reports/metadata/missed-writes-metadata.ts'
+import { decodeRepairMetadata } from '../../../../reports/metadata/repair-metadata.ts'
 import type { ClusterView } from '../cluster-view.ts'
 
 interface ReportedMiss {

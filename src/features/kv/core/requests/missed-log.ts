@@ -7,7 +7,7 @@ import { MissedWriteTracker } from './missed-write-tracker.ts'
 import {
   encodeMissedWrites,
   type MissedWrites,
-} from '../../../../reports/missed-writes-metadata.ts'
+} from '../../../../reports/metadata/missed-writes-metadata.ts'
 import type { NodeCommand, NodeEvent } from '../../../../node/node.ts'
 import type { RingRecord } from '../../../../cluster/record/record.ts'
 import type { HostId } from '../../../../gossip/identity.ts'

@@ -5,7 +5,7 @@
  * keyspace is gone.
  */
 import type { HostId } from '../../../../gossip/identity.ts'
-import type { MissedWrites } from '../../../../reports/missed-writes-metadata.ts'
+import type { MissedWrites } from '../../../../reports/metadata/missed-writes-metadata.ts'
 import { getOwnership } from '../../../../ring/ownership.ts'
 import type { NodeEvent } from '../../../../node/node.ts'
 import {

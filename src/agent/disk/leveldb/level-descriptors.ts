@@ -1,0 +1,132 @@
+/**
+ * Keeps child processes from inheriting the databases' files. LevelDB opens them without O_CLOEXEC, on
+ * threads of its own, so this sets the flag afterwards: after an open and after writes, and before each
+ * asynchronous spawn. Node announces no synchronous one, which may get a file that was just opened.
+ *
+ * Linux only. On macOS, libuv closes all other descriptors unless the child gets another user or group.
+ */
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import type { ClassicLevel } from 'classic-level'
+import { NEVER, type Millis } from '../../../base/machine.ts'
+import { monotonic } from '../../system/clock.ts'
+import { getLibc } from '../../system/libc.ts'
+import { listLogs } from './level-logs.ts'
+
+const F_GETFD = 1
+const F_SETFD = 2
+const FD_CLOEXEC = 1
+const SPAWN_CHANNEL = 'tracing:child_process.spawn:start'
+/**
+ * A pass takes about a microsecond for each slot in the table of descriptors, sockets included. Those
+ * that only look for new tables get 1% of the time, and end once they would be long.
+ */
+const PAUSE_PER_SLOT_MS: Millis = 0.1
+const MAX_SLOTS_FOR_TABLES = 4096
+const LOG_POLL_MS: Millis = 0.25
+/** Ends the wait for a write if the disk or all worker threads are stalled, after about 0.1 s. */
+const MAX_LOG_POLLS = 400
+
+interface OpenDatabase {
+  /** A real path. */
+  readonly directory: string
+  /** The log that was marked last. LevelDB closes it when it begins the next. */
+  log?: { readonly descriptor: number; readonly path: string }
+}
+
+const databases = new Map<object, OpenDatabase>()
+let nextPassAt: Millis = 0
+
+/** Opens a database whose directory exists, and keeps its files from children until it is closed. */
+export async function openPrivately<K, V>(level: ClassicLevel<K, V>): Promise<void> {
+  if (getLibc() === undefined) return level.open()
+  const forget = (): void => {
+    if (databases.delete(level) && databases.size === 0) unsubscribe(SPAWN_CHANNEL, markDescriptors)
+  }
+  if (databases.size === 0) subscribe(SPAWN_CHANNEL, markDescriptors)
+  databases.set(level, { directory: findRealPath(level.location) })
+  await level.open().catch((error: unknown) => {
+    forget()
+    throw error
+  })
+  level.once('closed', forget)
+  markDescriptors()
+}
+
+/** If this fails, so does the open, with a better error. */
+function findRealPath(path: string): string {
+  try {
+    return realpathSync(path)
+  } catch {
+    return path
+  }
+}
+
+/** Marks a log that the write has begun, and now and then the tables that are being written. */
+export function markAfterWrite(level: object): void {
+  const log = databases.get(level)?.log
+  if (log === undefined) return
+  if (findPath(log.descriptor) !== log.path || monotonic() >= nextPassAt) markDescriptors()
+}
+
+/**
+ * Starts a write that may begin a new log, and marks that log before this thread can spawn anything. So
+ * it blocks until the write has reached a log, but not until it is synced.
+ */
+export function markNewLog(directory: string, startWrite: () => Promise<void>): Promise<void> {
+  const before = databases.size === 0 ? undefined : describeLogEnd(directory)
+  const written = startWrite()
+  if (before === undefined) return written
+  const neverChanged = new Int32Array(new SharedArrayBuffer(4))
+  for (let polls = 0; polls < MAX_LOG_POLLS; polls++) {
+    if ((describeLogEnd(directory) ?? before) !== before) break
+    Atomics.wait(neverChanged, 0, 0, LOG_POLL_MS)
+  }
+  markDescriptors()
+  return written
+}
+
+/** Undefined while the newest log is empty: its name can appear before its descriptor exists. */
+function describeLogEnd(directory: string): string | undefined {
+  try {
+    const name = listLogs(readdirSync(directory)).at(-1)?.name ?? ''
+    const { size } = statSync(join(directory, name))
+    return size === 0 ? undefined : `${name} ${size}`
+  } catch {
+    return undefined
+  }
+}
+
+/** Node sets the flag on all that it opens, so few descriptors need their path looked up. */
+function markDescriptors(): void {
+  const libc = getLibc()
+  if (libc === undefined) return
+  const slots = countSlots()
+  for (let descriptor = 0; descriptor < slots; descriptor++) {
+    if (libc.fcntl(descriptor, F_GETFD, 0) !== 0) continue
+    const path = findPath(descriptor)
+    const database = databases.values().find(({ directory }) => directory === dirname(path))
+    if (database === undefined) continue
+    libc.fcntl(descriptor, F_SETFD, FD_CLOEXEC)
+    if (path.endsWith('.log')) database.log = { descriptor, path }
+  }
+  nextPassAt = slots > MAX_SLOTS_FOR_TABLES ? NEVER : monotonic() + slots * PAUSE_PER_SLOT_MS
+}
+
+/** Returns the size of the table of descriptors. A listing of /proc/self/fd takes far longer. */
+function countSlots(): number {
+  try {
+    return Number(/^FDSize:\s*(\d+)/m.exec(readFileSync('/proc/self/status', 'latin1'))?.[1] ?? 0)
+  } catch {
+    return 0
+  }
+}
+
+function findPath(descriptor: number): string {
+  try {
+    return readlinkSync(`/proc/self/fd/${descriptor}`)
+  } catch {
+    return ''
+  }
+}
