@@ -18,7 +18,7 @@ import { findPartialPartition, type BrokenLink } from './partial-partition.ts'
 import type { QuorumRole } from './quorums.ts'
 import { REPLICA_RULES } from './replica-state.ts'
 import type { RingView } from './ring-view.ts'
-import { listClusterServices } from './metadata/service-metadata.ts'
+import { listClusterServices } from './service-instances.ts'
 import { findInstability, wasJustSuspected } from './stability.ts'
 import { findUnreachedStores } from './metadata/store-metadata.ts'
 

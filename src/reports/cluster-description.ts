@@ -23,7 +23,7 @@ import { countNodes, type NodeCounts, type NodeState } from '../base/node-counts
 import { findNonVotingMembers } from './quorum-loss.ts'
 import { findImpairedReplicas } from './replica-state.ts'
 import type { RingView } from './ring-view.ts'
-import { listMemberServices, type ServiceInstance } from './metadata/service-metadata.ts'
+import { listMemberServices, type ServiceInstance } from './service-instances.ts'
 import { findMemberStore } from './metadata/store-metadata.ts'
 import { findUnknownMembers, isYetToJoin } from './unknown-members.ts'
 import { isStandby } from '../cluster/changes/wire/standby-metadata.ts'

@@ -11,7 +11,7 @@ import type { GossipView, MemberView } from '../gossip/view.ts'
 import { entersRing, ownsTokens } from '../gossip/role.ts'
 import { findBuild } from './build-info.ts'
 import type { RingView } from './ring-view.ts'
-import { listMemberServices } from './metadata/service-metadata.ts'
+import { listMemberServices } from './service-instances.ts'
 
 /**
  * Adds an alternative to each step that starts a replacement, if a standby agent can take its place.

@@ -20,7 +20,7 @@ import { encodeJoinToken } from '../../src/agent/keys/join-token.ts'
 import { generateKey } from '../../src/agent/keys/keyring.ts'
 import { runCli } from '../../src/cli/run.ts'
 import { runAgent } from '../../src/compose/agent.ts'
-import { MAX_SERVICES } from '../../src/reports/metadata/service-metadata.ts'
+import { MAX_SERVICES } from '../../src/reports/metadata/service-codecs.ts'
 import { FakeContext } from '../cli/fake-context.ts'
 import { until } from '../harness/until.ts'
 

@@ -52,6 +52,7 @@ import * as ringArbitrary from '../cluster/arbitrary.ts'
 import { lockMessage, value as lockValue } from '../locks/arbitrary.ts'
 import * as gossip from '../gossip/arbitrary.ts'
 import { checkSizeLimit, type CodecUnderTest } from './size-limits.ts'
+import * as health from '../../src/reports/metadata/service-health-metadata.ts'
 
 export interface Format {
   /** Frozen: the fixtures in test/released/ refer to a format by this name. */
@@ -314,8 +315,8 @@ const metadataFormats: readonly Format[] = [
     truncates: true,
   }),
   format('services that are not up', fc.tuple(unhealthyService), {
-    write: (unhealthy) => services.encodeServiceHealth({ unhealthy }),
-    read: (bytes) => nonEmptyOrUndefined(services.decodeServiceHealth(bytes).unhealthy),
+    write: (unhealthy) => health.encodeServiceHealth({ unhealthy }),
+    read: (bytes) => nonEmptyOrUndefined(health.decodeServiceHealth(bytes).unhealthy),
     truncates: true,
   }),
   format('missed writes', fc.tuple(missed), {

@@ -26,7 +26,8 @@ import { encodeUtf8 } from '../../src/base/utf8.ts'
 import { getAckRequirements } from '../../src/features/kv/core/requests/consistency.ts'
 import { getPlacement } from '../../src/ring/placement.ts'
 import { networkTopologyStrategy } from '../../src/ring/replication.ts'
-import { encodeServices, encodeServiceHealth } from '../../src/reports/metadata/service-metadata.ts'
+import { encodeServices } from '../../src/reports/metadata/service-metadata.ts'
+import { encodeServiceHealth } from '../../src/reports/metadata/service-health-metadata.ts'
 import {
   applyChanges,
   bootstrapRing,

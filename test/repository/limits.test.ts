@@ -85,7 +85,7 @@ import {
   MAX_SHARED_GROUPS,
   MAX_SHARDS,
 } from '../../src/features/sharding/agent/shard-assignment.ts'
-import { MAX_SERVICES } from '../../src/reports/metadata/service-metadata.ts'
+import { MAX_SERVICES } from '../../src/reports/metadata/service-codecs.ts'
 import { MAX_RECORD_BYTES } from '../../src/cluster/record/fields.ts'
 import { MAX_HINT_BYTES_PER_REPLICA } from '../../src/features/kv/core/repair/hints.ts'
 import { MAX_DELETED_EXCESS_BYTES } from '../../src/gossip/dissemination/node-metadata.ts'

@@ -17,7 +17,7 @@ import { decodeChangeRequests } from '../../cluster/change-request.ts'
 import { isCustomSetting } from '../../cluster/cluster-settings.ts'
 import { hasCheckOutput, isCheckOutput, WITHHELD } from '../../reports/check-output.ts'
 import { decodeFindings } from '../../reports/metadata/findings-metadata.ts'
-import { decodeServiceHealth } from '../../reports/metadata/service-metadata.ts'
+import { decodeServiceHealth } from '../../reports/metadata/service-health-metadata.ts'
 import type { EmittedEvent } from '../events/event-types.ts'
 import { errorResponse } from './error-response.ts'
 

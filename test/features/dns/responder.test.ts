@@ -2,7 +2,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { decode, encode, type OptAnswer, type Packet, type RecordType } from 'dns-packet'
 import { Random } from '../../../src/base/random.ts'
-import type { DetailedServiceInstance } from '../../../src/reports/metadata/service-metadata.ts'
+import type { DetailedServiceInstance } from '../../../src/reports/service-instances.ts'
 import type { DnsZoneData } from '../../../src/features/dns/agent/names.ts'
 import { buildDnsResponse, type DnsTransport } from '../../../src/features/dns/agent/responder.ts'
 

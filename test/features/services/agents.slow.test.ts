@@ -11,7 +11,7 @@ import { configurationOf } from '../../../src/agent/configuration/configuration.
 import { flattenEvent } from '../../../src/agent/events/event-types.ts'
 import { runAgent, type Agent } from '../../../src/compose/agent.ts'
 import { Client } from '../../../src/client/client.ts'
-import { MAX_SERVICES } from '../../../src/reports/metadata/service-metadata.ts'
+import { MAX_SERVICES } from '../../../src/reports/metadata/service-codecs.ts'
 import { until } from '../../harness/until.ts'
 import { freePort, freeAddress } from '../../harness/ports.ts'
 

@@ -15,11 +15,9 @@ import { handleDiscoveryCall } from '../../../src/features/consul/agent/discover
 import { noServices } from './no-services.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
 import { isLockEvent } from '../../../src/locks/lock-event.ts'
-import {
-  encodeServices,
-  encodeServiceHealth,
-  listClusterServices,
-} from '../../../src/reports/metadata/service-metadata.ts'
+import { encodeServices } from '../../../src/reports/metadata/service-metadata.ts'
+import { encodeServiceHealth } from '../../../src/reports/metadata/service-health-metadata.ts'
+import { listClusterServices } from '../../../src/reports/service-instances.ts'
 import { createTestScope } from '../../agent/test-scope.ts'
 
 const WEB = { id: 'web', name: 'web', host: '', port: 80, tags: [], texts: [] }

@@ -16,10 +16,8 @@ import {
 import { Random } from '../../../src/base/random.ts'
 import { Catalogue } from '../../../src/features/services/agent/catalogue.ts'
 import type { Node } from '../../../src/node/node.ts'
-import {
-  encodeServiceHealth,
-  encodeServices,
-} from '../../../src/reports/metadata/service-metadata.ts'
+import { encodeServiceHealth } from '../../../src/reports/metadata/service-health-metadata.ts'
+import { encodeServices } from '../../../src/reports/metadata/service-metadata.ts'
 import { createTestScope } from '../../agent/test-scope.ts'
 import { sample } from '../../harness/soak.ts'
 

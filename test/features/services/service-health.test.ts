@@ -1,6 +1,6 @@
 /** Tests how check results become a check's status, and problems become a service's state. */
 import { expect, test } from '@jest/globals'
-import type { CheckStatus } from '../../../src/reports/metadata/service-metadata.ts'
+import type { CheckStatus } from '../../../src/reports/metadata/service-health-metadata.ts'
 import { CheckState } from '../../../src/features/services/agent/check-state.ts'
 import {
   DEFAULT_CHECK_POLICY,

@@ -4,13 +4,15 @@ import * as fc from 'fast-check'
 import { choice, decodePrefix, list, pair, struct, text, u16 } from '../../../src/base/codec.ts'
 import {
   canPublishServices,
-  decodeServiceHealth,
   decodeServices,
-  encodeServiceHealth,
   encodeServices,
-  type AgentHealth,
   type PublishedService,
 } from '../../../src/reports/metadata/service-metadata.ts'
+import {
+  decodeServiceHealth,
+  encodeServiceHealth,
+  type AgentHealth,
+} from '../../../src/reports/metadata/service-health-metadata.ts'
 
 // The formats of the released agents, which allow trailing bytes. Do not change them.
 const releasedServices = list(

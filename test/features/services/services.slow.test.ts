@@ -11,10 +11,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { CheckTargets } from '../../../src/features/services/agent/check-targets.ts'
 import { PersistedServices } from '../../../src/features/services/agent/persisted-services.ts'
-import {
-  decodeServices,
-  decodeServiceHealth,
-} from '../../../src/reports/metadata/service-metadata.ts'
+import { decodeServices } from '../../../src/reports/metadata/service-metadata.ts'
+import { decodeServiceHealth } from '../../../src/reports/metadata/service-health-metadata.ts'
 import { DEFAULT_CHECK_POLICY } from '../../../src/features/services/agent/registration.ts'
 import { LocalServices } from '../../../src/features/services/agent/services.ts'
 import type { Finding } from '../../../src/reports/finding.ts'

@@ -1,7 +1,7 @@
 /** Consul's read-only `agent` and `status` routes, which describe the local agent. */
 import { createHash } from 'node:crypto'
 import { HttpResponse } from '../../../agent/api/http-response.ts'
-import type { DetailedServiceInstance } from '../../../reports/metadata/service-metadata.ts'
+import type { DetailedServiceInstance } from '../../../reports/service-instances.ts'
 import type { CatalogueNode } from '../../services/agent/catalogue-members.ts'
 import { ConsulError, MIN_SESSION_TTL_MS, textResponse } from './call.ts'
 import { NANOS_PER_MS } from './duration.ts'

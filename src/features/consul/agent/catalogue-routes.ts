@@ -1,7 +1,7 @@
 /** Consul's `catalog` and `health` routes, which cover the whole cluster and can block. */
 import { HttpResponse } from '../../../agent/api/http-response.ts'
 import type { Millis } from '../../../base/machine.ts'
-import type { DetailedServiceInstance } from '../../../reports/metadata/service-metadata.ts'
+import type { DetailedServiceInstance } from '../../../reports/service-instances.ts'
 import type { IndexScope } from '../../services/agent/catalogue-indexes.ts'
 import type { CatalogueNode } from '../../services/agent/catalogue-members.ts'
 import { blockingQueryHeaders, ConsulError, textResponse } from './call.ts'

@@ -1,11 +1,9 @@
 /** Renders nodes, services and checks as the JSON objects of Consul's API. */
 import { splitAddress } from '../../../base/address.ts'
 import { hasCheckOutput, isCheckOutput } from '../../../reports/check-output.ts'
-import type {
-  CheckStatus,
-  DetailedServiceInstance,
-  ServiceOptions,
-} from '../../../reports/metadata/service-metadata.ts'
+import type { CheckStatus } from '../../../reports/metadata/service-health-metadata.ts'
+import type { DetailedServiceInstance } from '../../../reports/service-instances.ts'
+import type { ServiceOptions } from '../../../reports/metadata/service-metadata.ts'
 import type { CatalogueNode } from '../../services/agent/catalogue-members.ts'
 
 export const DEFAULT_SERVICE_OPTIONS: ServiceOptions = {

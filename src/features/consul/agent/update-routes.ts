@@ -1,7 +1,7 @@
 /** Consul's `agent` routes that register services and checks, and change their state. */
 import { HttpResponse } from '../../../agent/api/http-response.ts'
 import { OperatorError } from '../../../agent/failure.ts'
-import type { CheckStatus } from '../../../reports/metadata/service-metadata.ts'
+import type { CheckStatus } from '../../../reports/metadata/service-health-metadata.ts'
 import type { CheckResult } from '../../services/agent/check-state.ts'
 import type { NamedCheck, ServiceRegistration } from '../../services/agent/registration.ts'
 import { unknownServiceError } from './agent-routes.ts'

@@ -12,7 +12,7 @@
 import { isIP, isIPv4 } from 'node:net'
 import { BoundedMap } from '../../../base/bounded-map.ts'
 import { getOrCompute, memoize } from '../../../base/cache.ts'
-import type { DetailedServiceInstance } from '../../../reports/metadata/service-metadata.ts'
+import type { DetailedServiceInstance } from '../../../reports/service-instances.ts'
 
 /** The data that the DNS server serves. All names that it is asked for are in lower case. */
 export interface DnsZoneData {

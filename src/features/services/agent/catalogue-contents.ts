@@ -2,7 +2,7 @@
 import { splitAddress } from '../../../base/address.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import { SELF } from '../../../gossip/table/members.ts'
-import type { DetailedServiceInstance } from '../../../reports/metadata/service-metadata.ts'
+import type { DetailedServiceInstance } from '../../../reports/service-instances.ts'
 import type { CatalogueMember, CatalogueMembers, CatalogueNode } from './catalogue-members.ts'
 
 export class CatalogueContents {

@@ -2,7 +2,7 @@
  * The indexes of blocking queries. Each service has its own, so that a watch is not woken by
  * changes of other services.
  */
-import type { ServiceInstance } from '../../../reports/metadata/service-metadata.ts'
+import type { ServiceInstance } from '../../../reports/service-instances.ts'
 
 /** What a query depends on: one service, all services, or all services and nodes. */
 export type IndexScope = { readonly service: string } | 'services' | 'everything'

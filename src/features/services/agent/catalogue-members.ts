@@ -8,11 +8,11 @@ import { hasSameItems } from '../../../base/same-items.ts'
 import { buildHostView } from '../../../gossip/build-view.ts'
 import { SELF, type MemberIndex, type ReadonlyMemberTable } from '../../../gossip/table/members.ts'
 import type { MemberView } from '../../../gossip/view.ts'
+import { getMemberHealth } from '../../../reports/metadata/service-health-metadata.ts'
 import {
-  getMemberHealth,
   listMemberServices,
   type DetailedServiceInstance,
-} from '../../../reports/metadata/service-metadata.ts'
+} from '../../../reports/service-instances.ts'
 
 /** A member that has not left or been removed. */
 export interface CatalogueNode extends Pick<

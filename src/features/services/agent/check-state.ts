@@ -1,7 +1,7 @@
 /** The status of one health check, derived from its consecutive results. */
 import type { Millis } from '../../../base/machine.ts'
 import type { TextSource } from '../../../reports/check-output.ts'
-import type { CheckStatus } from '../../../reports/metadata/service-metadata.ts'
+import type { CheckStatus } from '../../../reports/metadata/service-health-metadata.ts'
 import type { CheckPolicy } from './registration.ts'
 import { errorMessage } from '../../../base/error-details.ts'
 

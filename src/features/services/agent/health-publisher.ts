@@ -3,7 +3,7 @@ import type { Millis } from '../../../base/machine.ts'
 import {
   encodeServiceHealth,
   type AgentHealth,
-} from '../../../reports/metadata/service-metadata.ts'
+} from '../../../reports/metadata/service-health-metadata.ts'
 
 /**
  * The backoff for updates that change only a check's output. Some outputs contain the time, and

@@ -2,7 +2,7 @@
 import { joinAddress } from '../../../base/address.ts'
 import { formatList } from '../../../base/format-list.ts'
 import { command, msg } from '../../../base/message.ts'
-import type { ServiceInstance } from '../../../reports/metadata/service-metadata.ts'
+import type { ServiceInstance } from '../../../reports/service-instances.ts'
 import { OperatorError } from '../../../agent/failure.ts'
 import { HttpResponse } from '../../../agent/api/http-response.ts'
 import type { Handlers } from '../../../agent/api/route-handler.ts'

@@ -4,10 +4,9 @@ import { utf8Length } from '../../../base/utf8.ts'
 import { MAX_METADATA_VALUE_BYTES } from '../../../gossip/wire/member-update.ts'
 import {
   canPublishServices,
-  MAX_SERVICE_TEXT_BYTES,
-  MAX_SERVICES,
   type PublishedService,
 } from '../../../reports/metadata/service-metadata.ts'
+import { MAX_SERVICE_TEXT_BYTES, MAX_SERVICES } from '../../../reports/metadata/service-codecs.ts'
 
 /**
  * @param quota the bytes of metadata that the agent may publish

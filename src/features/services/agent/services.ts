@@ -13,13 +13,13 @@ import { createFinding } from '../../../reports/finding.ts'
 import { splitAddress } from '../../../base/address.ts'
 import type { Address, Millis } from '../../../base/machine.ts'
 import { errorMessage } from '../../../base/error-details.ts'
+import { SERVICE_DRAIN_DELAY_MS } from '../../../reports/service-instances.ts'
+import { MAX_SERVICES } from '../../../reports/metadata/service-codecs.ts'
 import {
-  SERVICE_DRAIN_DELAY_MS,
-  MAX_SERVICES,
   encodeServices,
   type PublishedService,
-  type UnhealthyService,
 } from '../../../reports/metadata/service-metadata.ts'
+import type { UnhealthyService } from '../../../reports/metadata/service-health-metadata.ts'
 import { OperatorError } from '../../../agent/failure.ts'
 import type { FindingReporter } from '../../../agent/health/local-findings.ts'
 import { isLocalAddress } from '../../../agent/net/advertised-address.ts'

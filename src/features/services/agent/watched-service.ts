@@ -3,7 +3,10 @@ import { isDeepStrictEqual } from 'node:util'
 import { monotonic } from '../../../agent/system/clock.ts'
 import type { Millis } from '../../../base/machine.ts'
 import { markAgentText } from '../../../reports/check-output.ts'
-import type { CheckReport, UnhealthyService } from '../../../reports/metadata/service-metadata.ts'
+import type {
+  CheckReport,
+  UnhealthyService,
+} from '../../../reports/metadata/service-health-metadata.ts'
 import type { CheckResult } from './check-state.ts'
 import type { CheckTargets } from './check-targets.ts'
 import { HealthCheck } from './health-check.ts'

@@ -16,7 +16,7 @@ import { loadEngine } from '../../../../src/features/kv/agent/load-engine.ts'
 import type { OpenEngine } from '../../../../src/base/storage.ts'
 import { openStorage } from '../../../../src/features/kv/agent/open-storage.ts'
 import { DiskReserve } from '../../../../src/agent/disk/free-space.ts'
-import { MAX_SERVICES } from '../../../../src/reports/metadata/service-metadata.ts'
+import { MAX_SERVICES } from '../../../../src/reports/metadata/service-codecs.ts'
 import { storageContract } from '../../../../src/features/kv/core/contract/storage-contract.ts'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
 import {
