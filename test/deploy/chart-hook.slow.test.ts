@@ -1,5 +1,5 @@
 /**
- * Tests the chart's pre-upgrade hook with real agents, in cases that the life cycle test does not
+ * Tests the chart's hooks with real agents, in cases that the life cycle test does not
  * reach. Without `RACKS`, the hook needs no Kubernetes.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
@@ -73,6 +73,33 @@ test.concurrent('without a reachable agent, the Helm hook allows an upgrade unle
     code: REJECTED,
     err: expect.stringMatching(/it-r1-1: .* --no-hooks/),
   })
+})
+
+test.concurrent('the Helm hook repeats the bootstrap until a silent seed has responded', async () => {
+  const api = await freeAddress()
+  const seed = await freeAddress()
+  const start = (name: string, ...flags: string[]): void => {
+    const agent = cluster.start('agent', '--name', name, '--data-dir', name, ...flags)
+    agent.stdout?.resume()
+    agent.stderr?.resume()
+    agents.set(name, agent)
+  }
+  start('new-r1-0', '--bind', await freeAddress(), '--api', api, '--seeds', seed)
+  const PATH = `${cluster.folder}:${dirname(process.execPath)}`
+  const env = { PATH, HOME: cluster.folder, MURMUR_API: `http://${api}` }
+  const hook = spawn(process.execPath, ['deploy/helm/ring.mjs', 'found', 'new-', 'new-r1-0'], {
+    env,
+  })
+  agents.set('hook', hook)
+  const result = waitForExit(hook)
+  let errors = ''
+  hook.stderr.on('data', (chunk) => (errors += String(chunk)))
+  await until(() => errors.includes('"seed.silent"') || hook.exitCode !== null)
+  expect(hook.exitCode).toBeNull()
+  start('late', '--bind', seed, '--api', 'off')
+  expect(await result).toMatchObject({ code: 0 })
+  const wait = ['wait', '--normal', 'new-r1-0', '--normal', 'late', '--api', api]
+  expect(await cluster.murmur(...wait)).toMatchObject({ code: 0 })
 })
 
 test.concurrent('the Helm hook completes if a removal overtakes its decommission', async () => {

@@ -246,7 +246,14 @@ describeIfAvailable(`fleet.sh${canMount ? '' : ': mount namespaces are unavailab
     expect((await fetch(`http://${FIRST}:${port + 1}/readyz`)).status).toBe(503)
   })
 
-  test.each([[['--wat']], [['--wait', 'long']], [['a', 'b']]])(
+  test('bootstraps beside that silent seed with --ignore-silent-seeds', async () => {
+    expect(runFleet({ BUILD: '4' }, '--new', '--ignore-silent-seeds')).toMatchObject({ code: 0 })
+    expect(takeRestarts()).toEqual([FIRST])
+    const api = `http://${FIRST}:${port + 1}`
+    await until(async () => (await callAgent(api, 'GET /v1/cluster', {})).epoch !== null)
+  })
+
+  test.each([[['--wat']], [['--ignore-silent-seeds']], [['--wait', 'long']], [['a', 'b']]])(
     'rejects the arguments %p',
     (flags) => {
       expect(runFleet({ BUILD: '2' }, ...flags).code).toBe(2)
