@@ -121,3 +121,19 @@ test('a replica that is behind does not stand in for a slow one sooner than that
   await cluster.request('get', 'QUORUM', 'row')
   expect(cluster.network.calls.map(({ to }) => to)).toEqual(['n12'])
 })
+
+test.each([
+  { localMs: 60, roundTripMs: 20 },
+  { localMs: 90, roundTripMs: 300 },
+  { localMs: 400, roundTripMs: 600 },
+])(
+  'a substitute $roundTripMs ms away, too far to beat a replica of $localMs ms, is only probed',
+  async ({ localMs, roundTripMs }) => {
+    const cluster = await startDatacenters([2, 1])
+    setDelays(cluster, [0, roundTripMs / 2])
+    cluster.network.getExtraDelay = (name) => (name === 'n12' ? localMs : 0)
+    cluster.network.calls.length = 0
+    for (let i = 0; i < 20; i++) await cluster.request('get', 'QUORUM', 'row')
+    expect(cluster.network.calls.filter(({ isRemote }) => isRemote)).toHaveLength(1)
+  },
+)

@@ -119,9 +119,7 @@ export class AttemptTargets {
     requirements: readonly AckRequirement[],
   ): Millis {
     const { latencies, ring } = this.context
-    const getMean = (hostId: HostId): Millis | undefined =>
-      latencies?.getMean(hostId, this.startedAt)
-    const means = contacted.map((hostId) => getMean(hostId) ?? NEVER)
+    const means = contacted.map((hostId) => latencies?.getMean(hostId, this.startedAt) ?? NEVER)
     const [highest = NEVER, second = 0] = means.toSorted((a, b) => b - a)
     const slowest = contacted[means.indexOf(highest)]
     const rest = this.listCandidates(requirements).filter((id) => !contacted.includes(id))
@@ -132,8 +130,8 @@ export class AttemptTargets {
       requirements.every(({ from }) => from.includes(id) || !from.includes(slowest)),
     )
     if (substitute === undefined) return NEVER
-    // Only a retry can measure a substitute that is never preferred.
-    const limit = OUTLIER_FACTOR * Math.max(second, getMean(substitute) ?? 0)
+    const expected = latencies?.estimateSubstitute(substitute, this.startedAt) ?? 0
+    const limit = OUTLIER_FACTOR * Math.max(second, expected)
     return highest > limit ? Math.max(limit, HEDGE_DELAY_MS) : NEVER
   }
 }

@@ -2,6 +2,7 @@
  * Recent response times of other nodes, like Cassandra's dynamic snitch. A moving average ranks the
  * nodes, a percentile tells when a response is overdue, and a mean whether a node is slow for long.
  */
+import { BoundedMap } from '../../../../base/bounded-map.ts'
 import type { Millis } from '../../../../base/machine.ts'
 import type { HostId } from '../../../../gossip/identity.ts'
 
@@ -16,6 +17,7 @@ const EXPIRY_MS: Millis = 10_000
 /** A node loses its rank only if it is slower than another by this factor and this margin. */
 const SLOWNESS_FACTOR = 1.25
 const SLOWNESS_MARGIN_MS: Millis = 2
+const MAX_LOST_RACES = 1024
 
 /** Shared, so that computing a percentile of a full window allocates nothing. */
 const sortedSamples = new Float32Array(WINDOW_SAMPLES)
@@ -59,9 +61,17 @@ class LatencyWindow {
   }
 }
 
+/** A node was asked to stand in for another one, whose response came first, after `latency`. */
+interface LostRace {
+  readonly latency: Millis
+  readonly at: Millis
+}
+
 export class ReplicaLatencies {
   /** Bounded by the nodes that were contacted within `EXPIRY_MS` of each other. */
   private readonly windows = new Map<HostId, LatencyWindow>()
+  /** Kept apart from the windows, because these are no response times and must not rank a node. */
+  private readonly lostRaces = new BoundedMap<HostId, LostRace>(MAX_LOST_RACES)
 
   record(hostId: HostId, latency: Millis, now: Millis): void {
     const window = this.findWindow(hostId, now) ?? this.createWindow(hostId, now)
@@ -71,6 +81,21 @@ export class ReplicaLatencies {
   /** Records that a node has not responded after `elapsed`, if that is slow for this node. */
   recordLowerBound(hostId: HostId, elapsed: Millis, now: Millis): void {
     if (elapsed > this.getAverage(hostId, now)) this.record(hostId, elapsed, now)
+  }
+
+  /** Records that a node was asked in vain, because an earlier call returned after `latency`. */
+  recordLostRace(hostId: HostId, latency: Millis, now: Millis): void {
+    this.lostRaces.set(hostId, { latency, at: now })
+  }
+
+  /**
+   * Returns what to expect of a node that stands in for another. One that is never preferred, and
+   * loses every race, stays unmeasured. It counts as fast only until it has lost one.
+   */
+  estimateSubstitute(hostId: HostId, now: Millis): Millis {
+    const race = this.lostRaces.get(hostId)
+    const isRecent = race !== undefined && now - race.at < EXPIRY_MS
+    return this.getMean(hostId, now) ?? (isRecent ? race.latency : 0)
   }
 
   /** Returns the 99th percentile of a node's latency; undefined if it is unmeasured. */
