@@ -22,12 +22,14 @@ export interface Reading {
   /** The row of the first edge. */
   readonly first: EdgeRow
   readonly columns: Pair
+  /** Why the reading is refused even if it has no rival. */
+  readonly doubt: TypeError | undefined
 }
 
 /** The file as one separator splits it, up to the first line that does not fit. */
 interface Table {
   readonly readings: readonly Reading[]
-  /** Whether a node is in both columns of a reading, as in all but bipartite graphs. */
+  /** Whether a node is in both of two neighbouring columns, as in all but bipartite graphs. */
   readonly isLinked: boolean
   readonly hasSpacesInNames: boolean
   readonly rowCount: number
@@ -64,6 +66,7 @@ export function chooseReading(text: string, format: EdgeFormat, isNode: IsNode):
   const readings = (tidy.length > 0 ? tidy : fitting).flatMap((table) => table.readings)
   if (readings.length > 1) throw refuseReadings(readings)
   const [reading] = readings
+  if (reading?.doubt) throw reading.doubt
   if (reading !== undefined) return reading
   const [furthest] = plausible.toSorted((one, other) => other.rowCount - one.rowCount)
   throw furthest?.misfit ?? new TypeError(`it has no edges. ${ACCEPTED_FORM}`)
@@ -77,8 +80,8 @@ function isTidy({ first: { cells }, columns }: Reading, isNode: IsNode): boolean
   )
 }
 
-function isPlainTsv({ readings, misfit, hasSpacesInNames }: Table): boolean {
-  return readings[0]?.separator === 'tab' && misfit === undefined && !hasSpacesInNames
+function isPlainTsv({ readings, misfit, isLinked, hasSpacesInNames }: Table): boolean {
+  return readings[0]?.separator === 'tab' && misfit === undefined && (isLinked || !hasSpacesInNames)
 }
 
 function refuseReadings(readings: readonly Reading[]): TypeError {
@@ -114,14 +117,14 @@ function surveyTable(
     index,
     cells: new Set<string>(),
   }))
-  const mayHaveWords = separator !== 'whitespace' || named !== undefined
+  const mayHaveWords = separator !== 'whitespace' || named !== undefined || header !== undefined
   let misfit: TypeError | undefined
+  let doubt: TypeError | undefined
   for (const row of readRows(text, separator, header)) {
-    misfit ??= mayHaveWords || header ? undefined : refuseWords(row)
-    const wrongCount = refuseCellCount(row, top, header !== undefined)
-    misfit ??= wrongCount
-    if (wrongCount !== undefined) break
-    if (misfit === undefined) rowCount++
+    misfit = refuseCellCount(row, top, header !== undefined)
+    if (misfit !== undefined) break
+    if (!mayHaveWords) doubt ??= refuseWords(row)
+    rowCount++
     for (const { index, cells } of columns) cells.add(row.cells[index] ?? '')
   }
   if (
@@ -137,8 +140,13 @@ function surveyTable(
       header,
       first,
       columns: [one.index, other.index],
+      doubt,
     })),
-    isLinked: pairs.some(([one, other]) => !one.cells.isDisjointFrom(other.cells)),
+    isLinked: pairs.some(
+      ([one, other]) =>
+        (named !== undefined || other.index === one.index + 1) &&
+        !one.cells.isDisjointFrom(other.cells),
+    ),
     hasSpacesInNames: pairs
       .flat()
       .some(({ cells }) => cells.values().some((cell) => cell.includes(' '))),
@@ -168,7 +176,7 @@ function findNamedColumns(
     : [one, other]
 }
 
-/** EdgeRow numbers have no title, and weights have theirs. */
+/** Row numbers have no title, and weights have theirs. */
 function listCandidates({ cells }: EdgeRow, header: EdgeRow | undefined): number[] {
   const all = [...cells.keys()].slice(0, MAX_COMPARED_COLUMNS)
   const others = all.filter((index) => !header || !/^(?:weight)?$/i.test(at(cells, index)))

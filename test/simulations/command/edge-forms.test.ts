@@ -20,6 +20,9 @@ const OTHER_NAMES = [
   (i: number) => `${word(i)},+Viken,+Norway`,
   (i: number) => `${word(i)}, NO`,
   (i: number) => `O'${word(i)}`,
+  (i: number) => `${word(i)};${i}`,
+  (i: number) => `${word(i)};${word(9 - i)}`,
+  (i: number) => `${word(i)}|${i}`,
 ]
 const tuple = (i: number): string => `(${i % 3}, ${Math.floor(i / 3)})`
 
@@ -50,18 +53,23 @@ const EXTRA_COLUMNS: [title: string, write: (row: number) => string][] = [
   ['kind', (row) => (row % 2 === 0 ? 'road' : 'rail')],
 ]
 
-function drawFile(random: Random) {
+/** @param isBare whether the file has only spaces between its cells, and no titles or needless quotes */
+function drawFile(random: Random, isBare: boolean) {
   const edges = drawEdges(
     random,
     random.pick([...SIMPLE_NAMES, ...OTHER_NAMES]),
     random.int(4) === 0,
   )
-  const separator = random.pick(['whitespace', 'tab', 'comma', 'semicolon', 'bar'] as const)
+  const separator = isBare
+    ? 'whitespace'
+    : random.pick(['whitespace', 'tab', 'comma', 'semicolon', 'bar'] as const)
   const character = SEPARATORS[separator]
   const before = random.sample(EXTRA_COLUMNS, random.int(2))
   const after = random.sample(EXTRA_COLUMNS, random.int(3))
-  const titles = [undefined, ['source', 'target'], ['caller', 'callee']][random.int(3)]
-  const quotesAll = random.int(4) === 0
+  const titles = isBare
+    ? undefined
+    : [undefined, ['source', 'target'], ['caller', 'callee']][random.int(3)]
+  const quotesAll = !isBare && random.int(4) === 0
   const gap = character + (separator !== 'tab' && random.int(4) === 0 ? ' ' : '')
   const rows = edges.map((ends, row) => [
     ...before.map(([, write]) => write(row)),
@@ -77,11 +85,12 @@ function drawFile(random: Random) {
   return { edges, text: lines.join('\n'), format: { separator, columns } }
 }
 
-test('a file is read as its graph or refused, and read once the scenario names its format', () => {
+/** Returns the number of files that were refused. */
+function expectReadOrRefused(isBare: boolean): number {
   const misread: string[] = []
   let refused = 0
   for (let seed = 0; seed < 600; seed++) {
-    const { edges, text, format } = drawFile(Random.from(seed))
+    const { edges, text, format } = drawFile(Random.from(seed), isBare)
     const expected = describeEdges(edges)
     expect([text, read(text, format)]).toEqual([text, expected])
     try {
@@ -92,7 +101,15 @@ test('a file is read as its graph or refused, and read once the scenario names i
     }
   }
   expect(misread).toEqual([])
-  expect(refused).toBeLessThan(300)
+  return refused
+}
+
+test('a file is read as its graph or refused, and read once the scenario names its format', () => {
+  expect(expectReadOrRefused(false)).toBeLessThan(300)
+})
+
+test('so is a file with only spaces between its cells, whose names may hold another separator', () => {
+  expect(expectReadOrRefused(true)).toBeLessThan(600)
 })
 
 const csv = (cell: string): string => (cell.includes(',') ? `"${cell}"` : cell)
@@ -131,6 +148,8 @@ test.each([
   '20 1 2\n40 2 3',
   '1 2 1 1700000000\n2 3 1 1700000020',
   'Room 1\t5\nRoom 2\t6',
+  'road Ash;0 Hill;7\nroad Ash;0 Glen;6',
+  '1 Ash;2 Bay;1\n2 Bay;1 Ash;2',
   'Ash,+NO1 Bay,+NO2 7\nAsh,+NO1 Cove,+NO3 5\nBay,+NO2 Cove,+NO3 4',
 ])('the refusal of %j offers a line for each reading, which reads the file', (text) => {
   let message = ''
