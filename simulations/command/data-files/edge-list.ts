@@ -3,18 +3,18 @@ import { at } from '../../../src/base/assert.ts'
 import { getOrCompute } from '../../../src/base/cache.ts'
 import type { Edge } from '../../engine/graph.ts'
 import { chooseReading, type EdgeFormat } from './edge-readings.ts'
-import { ACCEPTED_FORM, findTitledColumns, isId, readRows, toPattern } from './edge-rows.ts'
+import { ACCEPTED_FORM, isId, readRows, toPattern } from './edge-rows.ts'
 import type { IsNode, EdgeRow } from './edge-rows.ts'
-import { NUMBER, refuseLine, type Line } from './lines.ts'
-import { StrayLines } from './stray-lines.ts'
+import { NUMBER, refuseLine } from './lines.ts'
+import { findStray } from './stray-lines.ts'
 
 export const MAX_EDGE_FILE_BYTES = 64 * 1024 * 1024
 
 export interface EdgeList {
   /** What the file calls its nodes, in the order of their first appearance. */
   readonly ids: readonly string[]
-  /** The line on which each ID first appears. */
-  readonly firstLines: readonly Line[]
+  /** Returns an error that quotes the line on which an ID first appears. */
+  readonly refuseId: (index: number, why: string) => TypeError
   /** One for each line, as indexes of `ids`. */
   readonly edges: readonly Edge[]
   /** The two columns of nodes, by their titles or their numbers from 1. */
@@ -46,36 +46,58 @@ const INTEGER_AS_FLOAT = /^\d+\.0+$|^\d\.\d+e\+\d+$/i
 /** @throws {TypeError} if the text is no list of edges, or is ambiguous */
 export function parseEdgeList(text: string, format: EdgeFormat, isNode: IsNode): EdgeList {
   refuseOtherFormats(text)
-  const { separator, header, first, columns } = chooseReading(text, format, isNode)
-  const indexes = new Map<string, number>()
-  const firstLines: Line[] = []
-  const indexOf = (cell: string | undefined, line: Line): number =>
-    getOrCompute(indexes, readId(cell, line, isNode), () => firstLines.push(line) - 1)
-  const edges: Edge[] = []
-  const strays = new StrayLines()
-  let hasAttributes = false
-  for (const { line, cells, dictionary } of readRows(text, separator, header)) {
-    const known = indexes.size
-    edges.push([indexOf(cells[columns[0]], line), indexOf(cells[columns[1]], line)])
-    if (edges.length > 1 && indexes.size === known + 2 && isLateHeader(cells, isNode))
-      throw refuseLine(line, 'a header must be the first line. Begin other text with #')
-    const ends = columns.map((column) => at(cells, column))
-    // networkx writes its dictionary only after an edge.
-    strays.add(line, ends, indexes.size > known && !dictionary && !ends.some(isNode))
-    hasAttributes ||=
-      cells.length > (header?.cells[0] === '' ? 3 : 2) || (dictionary ?? '{}') !== '{}'
+  const { separator, header, first, columns, dictionaries, titledRows } = chooseReading(
+    text,
+    format,
+    isNode,
+  )
+  // Only a refusal needs a line, so none is kept.
+  const refuseRow = (row: number, why: string): TypeError => {
+    const [{ line } = first] = readRows(text, separator, header).drop(row)
+    return refuseLine(line, why)
   }
+  const indexes = new Map<string, number>()
+  const indexesOfCells = new Map<string, number>()
+  const firstRows: number[] = []
+  const indexOf = (cell: string, row: number): number =>
+    getOrCompute(indexesOfCells, cell, () => {
+      if (!isId(cell, isNode)) throw refuseRow(row, `expected two nodes. ${ACCEPTED_FORM}`)
+      return getOrCompute(indexes, toId(cell, isNode), () => firstRows.push(row) - 1)
+    })
+  const doubtful: number[] = []
+  const edges = dictionaries.map((dictionary, row): Edge => {
+    const ends = [at(columns[0].cells, row), at(columns[1].cells, row)] as const
+    const known = indexes.size
+    const edge = [indexOf(ends[0], row), indexOf(ends[1], row)] as const
+    if (indexes.size === known || ends.some(isNode)) return edge
+    if (row > 0 && indexes.size === known + 2 && titledRows.has(row))
+      throw refuseRow(row, 'a header must be the first line. Begin other text with #')
+    // networkx writes its dictionary only after an edge.
+    if (dictionary === undefined) doubtful.push(row)
+    return edge
+  })
   const ids = [...indexes.keys()]
   if (header === undefined && mayBeHeader(first, ids, edges, isNode))
-    throw refuseLine(
-      first.line,
+    throw refuseRow(
+      0,
       'this may be a header or an edge. Begin a header with #, or put the titles source and target above an edge',
     )
-  strays.refuseAny()
-  const names = columns.map((column) =>
-    header?.cells[column] ? at(header.cells, column) : String(column + 1),
-  )
-  return { ids, firstLines, edges, columns: names, hasAttributes }
+  const stray = findStray(columns, doubtful)
+  if (stray !== undefined)
+    throw refuseRow(
+      stray.row,
+      `${stray.word} may be a unit, a total or a missing value. Begin such a line with #. ` +
+        'If it is a node, list all nodes in the scenario',
+    )
+  return {
+    ids,
+    refuseId: (index, why) => refuseRow(at(firstRows, index), why),
+    edges,
+    columns: columns.map(({ index }) => header?.cells[index] || String(index + 1)),
+    hasAttributes:
+      (header ?? first).cells.length > (header?.cells[0] === '' ? 3 : 2) ||
+      dictionaries.some((dictionary = '{}') => dictionary !== '{}'),
+  }
 }
 
 function refuseOtherFormats(text: string): void {
@@ -106,16 +128,7 @@ function mayBeHeader(
   )
 }
 
-/** Only titles that no one gives to nodes count here, unlike `u` or `node1`. */
-function isLateHeader(cells: readonly string[], isNode: IsNode): boolean {
-  const source = findTitledColumns(cells)?.[0]
-  return (
-    source !== undefined && /^(?:source|src|from)/i.test(at(cells, source)) && !cells.some(isNode)
-  )
-}
-
-function readId(cell: string | undefined, line: Line, isNode: IsNode): string {
-  if (!cell || !isId(cell, isNode)) throw refuseLine(line, `expected two nodes. ${ACCEPTED_FORM}`)
+function toId(cell: string, isNode: IsNode): string {
   const isInteger = INTEGER_AS_FLOAT.test(cell) && Number.isSafeInteger(Number(cell))
   return isInteger && !isNode(cell) ? String(Number(cell)) : cell.normalize('NFKC')
 }

@@ -4,7 +4,7 @@
  */
 import { at } from '../../../src/base/assert.ts'
 import { ACCEPTED_FORM, findHeader, findTitledColumns, isId, readRows } from './edge-rows.ts'
-import type { IsNode, EdgeRow } from './edge-rows.ts'
+import type { Column, EdgeRow, IsNode } from './edge-rows.ts'
 import { NUMBER, refuseLine, SEPARATORS, shorten, type Separator } from './lines.ts'
 
 /** What a scenario says about its file. */
@@ -14,14 +14,18 @@ export interface EdgeFormat {
   readonly columns?: readonly (string | number)[]
 }
 
-type Pair = readonly [number, number]
+type Pair = readonly [Column, Column]
 
-export interface Reading {
+interface Reading {
   readonly separator: Separator
   readonly header: EdgeRow | undefined
   /** The row of the first edge. */
   readonly first: EdgeRow
   readonly columns: Pair
+  /** One for each edge. */
+  readonly dictionaries: readonly (string | undefined)[]
+  /** The edges that look like a header. */
+  readonly titledRows: ReadonlySet<number>
   /** Why the reading is refused even if it has no rival. */
   readonly doubt: TypeError | undefined
 }
@@ -31,14 +35,8 @@ interface Table {
   readonly readings: readonly Reading[]
   /** Whether a node is in both of two neighbouring columns, as in all but bipartite graphs. */
   readonly isLinked: boolean
-  readonly hasSpacesInNames: boolean
   readonly rowCount: number
   readonly misfit: TypeError | undefined
-}
-
-interface Column {
-  readonly index: number
-  readonly cells: Set<string>
 }
 
 /** Later columns hold nodes only if their titles or the scenario say so. */
@@ -75,20 +73,22 @@ export function chooseReading(text: string, format: EdgeFormat, isNode: IsNode):
 /** A wrong separator also cuts through quotes, and leaves the right one in the cells. */
 function isTidy({ first: { cells }, columns }: Reading, isNode: IsNode): boolean {
   return (
-    columns.every((column) => isId(cells[column] ?? '', isNode)) &&
+    columns.every((column) => isId(cells[column.index] ?? '', isNode)) &&
     !cells.some((cell) => /^"|\t/.test(cell))
   )
 }
 
-function isPlainTsv({ readings, misfit, isLinked, hasSpacesInNames }: Table): boolean {
-  return readings[0]?.separator === 'tab' && misfit === undefined && (isLinked || !hasSpacesInNames)
+function isPlainTsv({ readings, misfit, isLinked }: Table): boolean {
+  const hasSpaces = ({ distinct }: Column) => distinct.values().some((cell) => cell.includes(' '))
+  if (readings[0]?.separator !== 'tab' || misfit !== undefined) return false
+  return isLinked || !readings.some(({ columns }) => columns.some(hasSpaces))
 }
 
 function refuseReadings(readings: readonly Reading[]): TypeError {
   const hasSeparators = new Set(readings.map(({ separator }) => separator)).size > 1
-  const choices = readings.map(({ separator, first, columns }) => {
-    const fields = `${hasSeparators ? `separator: ${separator}, ` : ''}columns: [${columns.map((column) => column + 1).join(', ')}]`
-    const ends = columns.map((column) => shorten(at(first.cells, column)))
+  const choices = readings.map(({ separator, columns }) => {
+    const fields = `${hasSeparators ? `separator: ${separator}, ` : ''}columns: [${columns.map(({ index }) => index + 1).join(', ')}]`
+    const ends = columns.map(({ cells }) => shorten(at(cells, 0)))
     return `"${fields}" if it joins ${ends.join(' and ')}`
   })
   return refuseLine(
@@ -107,16 +107,18 @@ function surveyTable(
   const header = findHeader(text, separator, titles, isNode)
   const [first] = readRows(text, separator, header)
   const top = header ?? first
-  const empty = { readings: [], isLinked: false, hasSpacesInNames: false }
+  const empty = { readings: [], isLinked: false }
   if (top === undefined || first === undefined) return { ...empty, rowCount: 1, misfit: undefined }
   const named = findNamedColumns(text, top, header !== undefined, format)
   // Of the separators that do not fit, the one that reads most lines explains the refusal best.
   let rowCount = top.cells.length < 2 ? -1 : 0
   if (named instanceof TypeError) return { ...empty, rowCount, misfit: named }
-  const columns = (named ?? listCandidates(top, header)).map((index) => ({
+  const candidates = (named ?? listCandidates(top, header)).map((index) => ({
     index,
-    cells: new Set<string>(),
+    cells: [] as string[],
   }))
+  const dictionaries: (string | undefined)[] = []
+  const titledRows = new Set<number>()
   const mayHaveWords = separator !== 'whitespace' || named !== undefined || header !== undefined
   let misfit: TypeError | undefined
   let doubt: TypeError | undefined
@@ -125,7 +127,9 @@ function surveyTable(
     if (misfit !== undefined) break
     if (!mayHaveWords) doubt ??= refuseWords(row)
     rowCount++
-    for (const { index, cells } of columns) cells.add(row.cells[index] ?? '')
+    if (isLateHeader(row)) titledRows.add(dictionaries.length)
+    dictionaries.push(row.dictionary)
+    for (const { index, cells } of candidates) cells.push(row.cells[index] ?? '')
   }
   if (
     misfit === undefined &&
@@ -133,23 +137,21 @@ function surveyTable(
     isAdjacencyMatrix(readRows(text, separator, header), top, rowCount)
   )
     misfit = refuseLine(top.line, `the file looks like an adjacency matrix. ${ACCEPTED_FORM}`)
-  const pairs = listPlausiblePairs(columns)
+  const pairs = listPlausiblePairs(
+    candidates.map((each) => ({ ...each, distinct: new Set(each.cells) })),
+  )
+  const isAdjacent = ([one, other]: Pair) => named !== undefined || other.index === one.index + 1
   return {
-    readings: pairs.map(([one, other]) => ({
+    readings: pairs.map((columns) => ({
       separator,
       header,
       first,
-      columns: [one.index, other.index],
+      columns,
+      dictionaries,
+      titledRows,
       doubt,
     })),
-    isLinked: pairs.some(
-      ([one, other]) =>
-        (named !== undefined || other.index === one.index + 1) &&
-        !one.cells.isDisjointFrom(other.cells),
-    ),
-    hasSpacesInNames: pairs
-      .flat()
-      .some(({ cells }) => cells.values().some((cell) => cell.includes(' '))),
+    isLinked: pairs.some((pair) => isAdjacent(pair) && shareCell(...pair)),
     rowCount,
     misfit,
   }
@@ -161,7 +163,7 @@ function findNamedColumns(
   { line, cells }: EdgeRow,
   isHeader: boolean,
   { columns }: EdgeFormat,
-): Pair | TypeError | undefined {
+): readonly number[] | TypeError | undefined {
   if (columns === undefined) {
     if (isHeader) return findTitledColumns(cells)
     const above = text.split('\n', line.number - 1).at(-1) ?? ''
@@ -187,21 +189,25 @@ function listCandidates({ cells }: EdgeRow, header: EdgeRow | undefined): number
  * The first two columns are always plausible. So are two others of one kind, unless only the first
  * two have a word in common. Fractions and negative numbers are amounts.
  */
-function listPlausiblePairs(columns: readonly Column[]): (readonly [Column, Column])[] {
+function listPlausiblePairs(columns: readonly Column[]): Pair[] {
   const [first, second] = columns
   if (first === undefined || second === undefined) return []
   if (columns.length === 2) return [[first, second]]
-  const kinds = columns.map(({ cells }) => classify(cells))
-  const joinsWords = kinds[0] === 'words' && !first.cells.isDisjointFrom(second.cells)
+  const kinds = columns.map(({ distinct }) => classify(distinct))
+  const joinsWords = kinds[0] === 'words' && shareCell(first, second)
   return columns.flatMap((one, i) =>
     columns.flatMap((other, j) => {
       if (j <= i) return []
       const isAlike = kinds[i] === kinds[j] && kinds[i] !== 'amounts'
-      const isShared = !one.cells.isDisjointFrom(other.cells)
-      const isPlausible = j === 1 || (isAlike && (isShared || (j === i + 1 && !joinsWords)))
+      const isPlausible =
+        j === 1 || (isAlike && (shareCell(one, other) || (j === i + 1 && !joinsWords)))
       return isPlausible ? [[one, other] as const] : []
     }),
   )
+}
+
+function shareCell(one: Column, other: Column): boolean {
+  return !one.distinct.isDisjointFrom(other.distinct)
 }
 
 /** `1.0` beside `1` is a weight, but NumPy writes all columns like that. */
@@ -212,6 +218,11 @@ function classify(cells: ReadonlySet<string>): 'words' | 'amounts' | 'integers' 
   return numbers.every((cell) => Number.isInteger(Number(cell)) && Number(cell) >= 0)
     ? 'floats'
     : 'amounts'
+}
+
+/** Only titles that no one gives to nodes count here, unlike `u` or `node1`. */
+function isLateHeader({ cells }: EdgeRow): boolean {
+  return cells.some((cell) => /^(?:source|src|from)/i.test(cell)) && !!findTitledColumns(cells)
 }
 
 /** Words after the nodes may as well be the rest of their names. */

@@ -9,6 +9,13 @@ export interface EdgeRow {
   readonly dictionary?: string | undefined
 }
 
+export interface Column {
+  readonly index: number
+  /** One for each edge. */
+  readonly cells: readonly string[]
+  readonly distinct: ReadonlySet<string>
+}
+
 /** Whether the scenario has a node of this name, which is then no title or stray word. */
 export type IsNode = (id: string) => boolean
 

@@ -7,7 +7,7 @@ import { nodeName } from '../../scenarios/built-in/cluster.ts'
 import { MAX_LIGHT_NODES } from '../../scenarios/built-in/named.ts'
 import { parseEdgeList, type EdgeList } from './edge-list.ts'
 import type { EdgeFormat } from './edge-readings.ts'
-import { describeRenaming, refuseLine, toDistinctNames, toName } from './lines.ts'
+import { describeRenaming, toDistinctNames, toName } from './lines.ts'
 
 export interface FileGraph {
   /** The names of the scenario's nodes, in their order. */
@@ -83,11 +83,11 @@ function findPositions(ids: readonly string[], names: readonly string[]): (numbe
   )
 }
 
-function assignToListed({ ids, firstLines }: EdgeList, names: readonly string[]): Assignment {
+function assignToListed({ ids, refuseId }: EdgeList, names: readonly string[]): Assignment {
   const positions = findPositions(ids, names).map((position, i) => {
     if (position !== undefined) return position
-    throw refuseLine(
-      at(firstLines, i),
+    throw refuseId(
+      i,
       `the scenario has no node ${at(ids, i)}. List it in nodes, or omit nodes to take those of the file`,
     )
   })

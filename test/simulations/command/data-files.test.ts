@@ -93,6 +93,7 @@ describe('a file of edges', () => {
     ['Ann Lee Bob {}', /^line 1/],
     ['Ann Lee Bob', /^line 1/],
     ['1 2\n2,3', /^line 2/],
+    ['id,who,whom,day\n3,1,1\n1,Ann,Bob,Mon\n2,Bob,Cy,Tue', /^line 2/],
     ['{"links": [{"source": 0, "target": 1}]}', /JSON/],
     ['[[0, 1], [1, 2]]', /JSON/],
     ['1,2\n"3,4', /^line 2/],
@@ -118,6 +119,8 @@ describe('a file of edges', () => {
     ['1,2\n2,NA\n3,NA\n3,4\n4,5', 2],
     ['(1, 2)\n(2, 3)', 1],
     ['a,b\n#N/A,b\nb,c', 2],
+    ['a b\nb c\nsource target\nc d', 3],
+    ['day,from,to\nMon,a,b\nsource,target,kind', 3],
     ['1,2\n#DIV/0!,3', 2],
   ])('%j is refused at line %d, which would add a node', (text, line) => {
     expect(() => read(text)).toThrow(new RegExp(`^line ${line} `))
