@@ -43,6 +43,9 @@ const PREAMBLE_LENGTH = 10_000
 /** As pandas, NumPy and spreadsheets write the integers of a table that also has weights. */
 const INTEGER_AS_FLOAT = /^\d+\.0+$|^\d\.\d+e\+\d+$/i
 
+/** The wide forms of ASCII. Other compatible forms stay apart, as `H₂` and `H2` do. */
+const FULL_WIDTH = /[\uff01-\uff5e]/g
+
 /** @throws {TypeError} if the text is no list of edges, or is ambiguous */
 export function parseEdgeList(text: string, format: EdgeFormat, isNode: IsNode): EdgeList {
   refuseOtherFormats(text)
@@ -130,5 +133,6 @@ function mayBeHeader(
 
 function toId(cell: string, isNode: IsNode): string {
   const isInteger = INTEGER_AS_FLOAT.test(cell) && Number.isSafeInteger(Number(cell))
-  return isInteger && !isNode(cell) ? String(Number(cell)) : cell.normalize('NFKC')
+  if (isInteger && !isNode(cell)) return String(Number(cell))
+  return cell.replaceAll(FULL_WIDTH, (letter) => letter.normalize('NFKC')).normalize()
 }

@@ -75,6 +75,7 @@ describe('a file of edges', () => {
     ['1,2 # first\n2,3,,', undefined, '1 2 3: 1~2 2~3'],
     ['1.001E+03,2\n1001,３', undefined, '2 3 1001: 2~1001 3~1001'],
     ['a a\na b', undefined, 'a b: a~b'],
+    ['H2 H₂\nH₂ x', undefined, 'H2 H- x: H2~H- H-~x'],
     ['from,to,tags\nAnn,Bob,work;sport', undefined, 'Ann Bob: Ann~Bob'],
     ['a b\nb sum\nb c', undefined, 'a b c sum: a~b b~c b~sum'],
   ])('%j with the nodes %j is %s', (text, given, expected) => {
