@@ -96,7 +96,9 @@ export function parseEdgeList(text: string, format: EdgeFormat, isNode: IsNode):
     ids,
     refuseId: (index, why) => refuseRow(at(firstRows, index), why),
     edges,
-    columns: columns.map(({ index }) => header?.cells[index] || String(index + 1)),
+    columns: columns.map(({ index }) =>
+      header?.cells[index] ? at(header.cells, index) : String(index + 1),
+    ),
     hasAttributes:
       (header ?? first).cells.length > (header?.cells[0] === '' ? 3 : 2) ||
       dictionaries.some((dictionary = '{}') => dictionary !== '{}'),

@@ -115,7 +115,7 @@ function surveyTable(
   if (named instanceof TypeError) return { ...empty, rowCount, misfit: named }
   const candidates = (named ?? listCandidates(top, header)).map((index) => ({
     index,
-    cells: [] as string[],
+    cells: new Array<string>(),
   }))
   const dictionaries: (string | undefined)[] = []
   const titledRows = new Set<number>()
