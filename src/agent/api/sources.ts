@@ -12,7 +12,6 @@ import type { Log } from '../events/log.ts'
 import type { Counter } from '../system/counter.ts'
 import type { LiveSettings } from '../configuration/live-settings.ts'
 import type { Readiness } from '../health/readiness.ts'
-import type { SeedState } from '../net/seeds.ts'
 import type { OperatorSources } from '../operator/operator-sources.ts'
 
 /** How an agent can be stopped. */
@@ -67,8 +66,6 @@ export interface ApiSources extends OperatorSources {
   dataPlane(): DataPlaneStatus | undefined
   /** Socket, stream and disk counters since startup. */
   traffic(): readonly Counter[]
-  /** The configured and added seeds, without this agent's own addresses. */
-  listSeeds(): readonly Pick<SeedState, 'seed' | 'addresses' | 'problem'>[]
   addSeeds(seeds: readonly string[]): void
   /** Records an authenticated operator request. */
   auditOperatorAction(action: OperatorAction): void

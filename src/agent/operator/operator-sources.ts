@@ -10,6 +10,7 @@ import type { RingView } from '../../reports/ring-view.ts'
 import type { SafeStop } from '../../stops/safe-stop.ts'
 import { findMemberSettings } from '../configuration/uniform-settings.ts'
 import type { Journal } from '../events/journal.ts'
+import type { SeedState } from '../net/seeds.ts'
 import type { Scope } from '../system/scope.ts'
 
 export interface OperatorSources {
@@ -23,6 +24,8 @@ export interface OperatorSources {
   ring(): RingView
   /** Why this agent has not joined an existing ring, if that is so. */
   notInRingFinding(): Finding | undefined
+  /** The configured and added seeds, without this agent's own addresses. */
+  listSeeds(): readonly Pick<SeedState, 'seed' | 'addresses' | 'problem'>[]
   readonly journal: Journal
   /**
    * Submits a command to the node.

@@ -5,6 +5,7 @@ import { DROP_WAIT_MS } from '../../client/keyspace-drop.ts'
 import { decide, explainRejection } from '../../operations/decide.ts'
 import { UNCONFIRMED_RECORD, type Allowed, type Decision } from '../../operations/decision.ts'
 import type { ClusterState, OperatorRequest } from '../../operations/request.ts'
+import { waitForSeeds } from '../joining/silent-seeds.ts'
 import { isCurrentRecord } from './current-record.ts'
 import { readClusterState, type OperatorSources } from './operator-sources.ts'
 
@@ -26,6 +27,7 @@ export async function carryOut(
   request: OperatorRequest,
   sources: OperatorSources,
 ): Promise<RequestOutcome> {
+  if (request.kind === 'found' && !request.ignoreSilentSeeds) await waitForSeeds(sources)
   const { scope } = sources
   const start = scope.now()
   const deadline = start + CATCH_UP_TIMEOUT_MS

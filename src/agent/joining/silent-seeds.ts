@@ -5,15 +5,15 @@ import { command, msg, setting } from '../../base/message.ts'
 import { judgeBootstrap } from '../../cluster/bootstrap-verdict.ts'
 import type { BootstrapCommand } from '../../cluster/ring-command.ts'
 import { isLiveMember } from '../../gossip/member-status.ts'
-import { createObservation, type HostObservation } from '../joining/observation.ts'
+import { createObservation, type HostObservation } from './observation.ts'
 import { monotonic } from '../system/clock.ts'
-import type { ApiSources } from './sources.ts'
+import type { OperatorSources } from '../operator/operator-sources.ts'
 
 /** Enough for a seed that has just started, and less than a client's timeout. */
 const WAIT_MS: Millis = 3000
 const POLL_MS: Millis = 100
 
-type SeedSources = Pick<ApiSources, 'view' | 'listSeeds'>
+type SeedSources = Pick<OperatorSources, 'view' | 'listSeeds'>
 
 /** One seed that responds is not enough: two rebuilt hosts may be cut off together. */
 export function observeUnmetSeeds(sources: SeedSources): HostObservation[] {
@@ -37,7 +37,7 @@ export function withSilentSeeds(request: BootstrapCommand, sources: SeedSources)
 }
 
 /** Waits briefly while an operator's bootstrap would be refused for a silent seed. Decides nothing. */
-export async function waitForSeeds(sources: ApiSources): Promise<void> {
+export async function waitForSeeds(sources: OperatorSources): Promise<void> {
   const deadline = monotonic() + WAIT_MS
   const isHeld = (): boolean => {
     const { current, votedDigest, bootstrapFacts = [] } = sources.ring()
