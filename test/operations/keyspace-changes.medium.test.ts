@@ -5,7 +5,8 @@ import type { HttpResponse } from '../../src/agent/api/http-response.ts'
 import { configurationOf } from '../../src/agent/configuration/configuration.ts'
 import { readClusterState } from '../../src/agent/operator/operator-sources.ts'
 import { assertDefined } from '../../src/base/assert.ts'
-import { STORE_KIND_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { LOAD_METADATA_KEY, STORE_KIND_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { encodeLoad, hashKeyspace } from '../../src/cluster/changes/wire/load-metadata.ts'
 import { findKeyspace } from '../../src/cluster/keyspace.ts'
 import { decide } from '../../src/operations/decide.ts'
 import type { OperatorRequest } from '../../src/operations/request.ts'
@@ -127,6 +128,24 @@ test('a change is submitted only at the record of its preview, which a repeat ne
     body: { error: { code: 'change.outdated' } },
   })
   expect(findShop()).toBeDefined()
+})
+
+test("a drop's preview sums the keyspace's size over the members that report it", async () => {
+  const { cluster, world, send, getRecord } = await createRing({ dc1: 3 })
+  const shop = hashKeyspace(assertDefined(getRecord().record.keyspaces[0], 'the keyspace'))
+  const previewAfterReport = async (name: string, bytes: number) => {
+    const agent = cluster.agent(name)
+    const load = encodeLoad(9000, new Map([[shop, bytes]]))
+    agent.call(() => agent.publish(LOAD_METADATA_KEY, load))
+    await world.runAsync(5000)
+    return (await send({ ...DROP, dry: true }))?.body
+  }
+  expect(await previewAfterReport('n1', 100)).toHaveProperty('deletes', {
+    bytes: 100,
+    partial: true,
+  })
+  await previewAfterReport('n2', 200)
+  expect(await previewAfterReport('n3', 400)).toHaveProperty('deletes', { bytes: 700 })
 })
 
 test('an agent that is behind does not take its own record for the current one', async () => {

@@ -273,3 +273,19 @@ test('a restore is refused while the drop of one of its keyspaces is pending', a
   await expect(restore(first, file, '--keyspace', 'shop')).rejects.toThrow('Nothing was restored')
   expect(await restore(first, file, '--keyspace', 'cart')).toMatchObject({ written: 0 })
 })
+
+test('a restore reuses a name whose drop has missed a replica only with --accept-data-loss', async () => {
+  const first = await startAgent({ expect: 3, kv: true })
+  const joining = { expect: 3, kv: true, seeds: [first.address] }
+  await startAgent(joining)
+  const missed = await startAgent(joining)
+  await until(() => getEpoch(first) !== null, 'a ring of three')
+  await murmur(first, ['keyspace', 'create', 'shop', '--replication', '1', '--wait'])
+  await missed.stop('now')
+  await murmur(first, ['keyspace', 'drop', 'shop', '--accept-data-loss'])
+  const file = createOlderFile(['shop'])
+  await expect(restore(first, file)).rejects.toThrow('--accept-data-loss')
+  await restore(first, file, '--accept-data-loss')
+  const { keyspaces } = await callAgent(getUrl(first), 'GET /v1/cluster', {})
+  expect(keyspaces).toMatchObject([{ name: 'shop' }])
+})
