@@ -1,7 +1,7 @@
 /**
  * API sources backed by a node of the simulated cluster, so that CLI commands can run against it.
  */
-import { withSilentSeeds } from '../../src/agent/joining/silent-seeds.ts'
+import { withSilentSeeds } from '../../src/agent/operator/silent-seeds.ts'
 import { Journal } from '../../src/agent/events/journal.ts'
 import type { AgentSources } from '../../src/agent/feature.ts'
 import { assertDefined } from '../../src/base/assert.ts'

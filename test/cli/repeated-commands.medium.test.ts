@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, jest, test } from '@jest/globals'
 import type { Command } from 'commander'
 import { World, type WorldOptions } from '../../simulations/engine/world.ts'
-import { observeUnmetSeeds } from '../../src/agent/joining/silent-seeds.ts'
+import { observeUnmetSeeds } from '../../src/agent/operator/silent-seeds.ts'
 import { buildProgram } from '../../src/cli/program.ts'
 import { runCli } from '../../src/cli/run.ts'
 import { getCommandPath } from '../../src/cli/token-guard.ts'

@@ -5,9 +5,9 @@ import { DROP_WAIT_MS } from '../../client/keyspace-drop.ts'
 import { decide, explainRejection } from '../../operations/decide.ts'
 import { UNCONFIRMED_RECORD, type Allowed, type Decision } from '../../operations/decision.ts'
 import type { ClusterState, OperatorRequest } from '../../operations/request.ts'
-import { waitForSeeds } from '../joining/silent-seeds.ts'
 import { isCurrentRecord } from './current-record.ts'
 import { readClusterState, type OperatorSources } from './operator-sources.ts'
+import { waitForSeeds } from './silent-seeds.ts'
 
 /** An agent is briefly behind after each epoch. It waits for less than a client's timeout. */
 const CATCH_UP_TIMEOUT_MS: Millis = 3000

@@ -1,7 +1,7 @@
 /** Tells a node without a ring what its host observes, so that its verdict follows that. */
 import type { Millis } from '../../base/machine.ts'
 import { describeFinding } from '../../reports/finding.ts'
-import { observeUnmetSeeds } from '../joining/silent-seeds.ts'
+import { observeUnmetSeeds } from '../operator/silent-seeds.ts'
 import type { ApiSources } from '../api/sources.ts'
 import { renderForOrigins } from '../configuration/origins.ts'
 import type { Host } from '../feature.ts'

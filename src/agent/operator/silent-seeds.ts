@@ -5,9 +5,9 @@ import { command, msg, setting } from '../../base/message.ts'
 import { judgeBootstrap } from '../../cluster/bootstrap-verdict.ts'
 import type { BootstrapCommand } from '../../cluster/ring-command.ts'
 import { isLiveMember } from '../../gossip/member-status.ts'
-import { createObservation, type HostObservation } from './observation.ts'
+import { createObservation, type HostObservation } from '../joining/observation.ts'
 import { monotonic } from '../system/clock.ts'
-import type { OperatorSources } from '../operator/operator-sources.ts'
+import type { OperatorSources } from './operator-sources.ts'
 
 /** Enough for a seed that has just started, and less than a client's timeout. */
 const WAIT_MS: Millis = 3000
