@@ -1,8 +1,8 @@
 /** Which files a child process inherits from a process that has databases open. */
-import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { execFile, execFileSync } from 'node:child_process'
 import { closeSync, mkdirSync, mkdtempSync, openSync, readdirSync } from 'node:fs'
-import { realpathSync, rmSync, symlinkSync } from 'node:fs'
+import { realpathSync, rmSync, symlinkSync, utimesSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -25,7 +25,10 @@ beforeEach(() => {
   directory = join(folder, 'link/db')
 })
 
-afterEach(() => rmSync(folder, { recursive: true }))
+afterEach(() => {
+  jest.restoreAllMocks()
+  rmSync(folder, { recursive: true })
+})
 
 const select = (output: string): string[] =>
   output.split('\n').filter((path) => path.startsWith(folder))
@@ -97,5 +100,39 @@ testOnLinux("a child that starts during a write does not get the votes' new log"
     await written
   } finally {
     await database.close()
+  }
+})
+
+/** Counts the passes over all descriptors, each of which begins at 0. */
+function countPasses(): () => number {
+  const libc = getLibc()
+  const calls = libc && jest.spyOn(libc, 'fcntl').mock.calls
+  return () => calls?.filter(([descriptor]) => descriptor === 0).length ?? NaN
+}
+
+testOnLinux('among many descriptors, a spawn repeats the pass only for new files', async () => {
+  // The table of descriptors never shrinks.
+  for (const each of Array.from({ length: 4096 }, () => openSync('/dev/null', 'r'))) closeSync(each)
+  const file = await LevelFile.open(directory, { reserve: 0 })
+  const spawn = async (): Promise<string[]> =>
+    select((await promisify(execFile)('sh', LIST)).stdout)
+  let table: number | undefined
+  try {
+    await spawn()
+    const now = performance.now.bind(performance)
+    jest.spyOn(performance, 'now').mockImplementation(() => now() + 60_000)
+    await spawn()
+    const getPasses = countPasses()
+    for (let i = 0; i < 3; i++) await spawn()
+    expect(getPasses()).toBe(0)
+    // As LevelDB opens a table. Its name can appear before its descriptor.
+    table = openSync(join(directory, 'table'), 'w')
+    utimesSync(directory, 1, 1)
+    await spawn()
+    getLibc()?.fcntl(table, 2, 0)
+    expect(await spawn()).toEqual([])
+  } finally {
+    if (table !== undefined) closeSync(table)
+    await file.close()
   }
 })

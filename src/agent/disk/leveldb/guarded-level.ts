@@ -145,7 +145,7 @@ export class GuardedLevel {
     try {
       const start = (): Promise<void> => writeBatch(this.level, changes)
       const mustMark = this.marksLogAtOnce && this.mayBufferBeFull()
-      await (mustMark ? markNewLog(this.level.location, start) : start())
+      await (mustMark ? markNewLog(this.level, start) : start())
     } finally {
       markAfterWrite(this.level)
       this.writeCount++

@@ -24,6 +24,8 @@ const SPAWN_CHANNEL = 'tracing:child_process.spawn:start'
  */
 const PAUSE_PER_SLOT_MS: Millis = 0.1
 const MAX_SLOTS_FOR_TABLES = 4096
+/** A file's name can appear before its descriptor, and two changes can get the same timestamp. */
+const SETTLE_MS: Millis = 1000
 const LOG_POLL_MS: Millis = 0.25
 /** Ends the wait for a write if the disk or all worker threads are stalled, after about 0.1 s. */
 const MAX_LOG_POLLS = 400
@@ -37,14 +39,16 @@ interface OpenDatabase {
 
 const databases = new Map<object, OpenDatabase>()
 let nextPassAt: Millis = 0
+/** The directories' timestamps at the last spawn, and since when spawns have seen those. */
+let lastChange = { timestamps: '', seenAt: 0, isMarked: false }
 
 /** Opens a database whose directory exists, and keeps its files from children until it is closed. */
 export async function openPrivately<K, V>(level: ClassicLevel<K, V>): Promise<void> {
   if (getLibc() === undefined) return level.open()
   const forget = (): void => {
-    if (databases.delete(level) && databases.size === 0) unsubscribe(SPAWN_CHANNEL, markDescriptors)
+    if (databases.delete(level) && databases.size === 0) unsubscribe(SPAWN_CHANNEL, markBeforeSpawn)
   }
-  if (databases.size === 0) subscribe(SPAWN_CHANNEL, markDescriptors)
+  if (databases.size === 0) subscribe(SPAWN_CHANNEL, markBeforeSpawn)
   databases.set(level, { directory: findRealPath(level.location) })
   await level.open().catch((error: unknown) => {
     forget()
@@ -63,6 +67,28 @@ function findRealPath(path: string): string {
   }
 }
 
+/** Where a pass is long, a spawn repeats it only while the databases get new files. */
+function markBeforeSpawn(): void {
+  const now = monotonic()
+  const timestamps = [...databases.values()]
+    .map(({ directory }) => findChangeTime(directory))
+    .join()
+  if (timestamps !== lastChange.timestamps)
+    lastChange = { timestamps, seenAt: now, isMarked: false }
+  if (lastChange.isMarked) return
+  markDescriptors()
+  lastChange.isMarked = nextPassAt === NEVER && now - lastChange.seenAt >= SETTLE_MS
+}
+
+/** A directory that cannot be read counts as changed. */
+function findChangeTime(directory: string): Millis {
+  try {
+    return statSync(directory).mtimeMs
+  } catch {
+    return monotonic()
+  }
+}
+
 /** Marks a log that the write has begun, and now and then the tables that are being written. */
 export function markAfterWrite(level: object): void {
   const log = databases.get(level)?.log
@@ -74,7 +100,11 @@ export function markAfterWrite(level: object): void {
  * Starts a write that may begin a new log, and marks that log before this thread can spawn anything. So
  * it blocks until the write has reached a log, but not until it is synced.
  */
-export function markNewLog(directory: string, startWrite: () => Promise<void>): Promise<void> {
+export function markNewLog(
+  level: { readonly location: string },
+  startWrite: () => Promise<void>,
+): Promise<void> {
+  const directory = level.location
   const before = databases.size === 0 ? undefined : describeLogEnd(directory)
   const written = startWrite()
   if (before === undefined) return written
@@ -83,7 +113,7 @@ export function markNewLog(directory: string, startWrite: () => Promise<void>): 
     if ((describeLogEnd(directory) ?? before) !== before) break
     Atomics.wait(neverChanged, 0, 0, LOG_POLL_MS)
   }
-  markDescriptors()
+  markAfterWrite(level)
   return written
 }
 
