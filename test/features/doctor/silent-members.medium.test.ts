@@ -31,3 +31,17 @@ test('a silent member is a warning until it responds or is down, and a brief sil
   expect(await watch(1)).toEqual([])
   expect(listHostFindings(first).map(({ code }) => code)).toContain('node.down')
 })
+
+test('an application host that vanishes causes no finding', async () => {
+  const cluster = await AssembledCluster.form(3)
+  const { world } = cluster
+  const first = world.host('n1')
+  const change = { kind: 'configure', name: 'phiAcceptablePause', value: '25s' } as const
+  world.sendCommand(first, { kind: 'intend', change })
+  cluster.start('web', { standby: true, ephemeral: true })
+  await world.runAsync(10_000)
+  world.stall(world.host('web'), 600_000)
+  await world.runAsync(15_000)
+  expect(cluster.member('web')).toMatchObject({ role: 'application-host', liveness: 'suspect' })
+  expect(listHostFindings(first).map(({ code }) => code)).not.toContain('member.silent')
+})

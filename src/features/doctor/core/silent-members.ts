@@ -4,6 +4,7 @@
  */
 import type { Millis, WallMillis } from '../../../base/machine.ts'
 import type { DetectorSettings } from '../../../gossip/detector/detector-settings.ts'
+import { isReliedOn } from '../../../gossip/role.ts'
 import type { GossipView, ToleratedSilence } from '../../../gossip/view.ts'
 import { createFinding, type Finding } from '../../../reports/finding.ts'
 
@@ -11,13 +12,15 @@ import { createFinding, type Finding } from '../../../reports/finding.ts'
 const MIN_SUSPICION_MS: Millis = 5000
 
 export function checkSilentMembers({ members }: GossipView, now: WallMillis): Finding[] {
-  return members.flatMap(({ name: node, liveness, since, self, toleratedSilence }) => {
-    const hasLasted = liveness === 'suspect' && now - since >= MIN_SUSPICION_MS
-    if (!hasLasted || self || toleratedSilence === undefined) return []
-    const toleratedSeconds = Math.ceil(toleratedSilence.total / 1000)
-    const setting = findDelayingSetting(toleratedSilence)
-    return createFinding('member.silent', { node, toleratedSeconds, setting })
-  })
+  return members
+    .filter(isReliedOn)
+    .flatMap(({ name: node, liveness, since, self, toleratedSilence }) => {
+      const hasLasted = liveness === 'suspect' && now - since >= MIN_SUSPICION_MS
+      if (!hasLasted || self || toleratedSilence === undefined) return []
+      const toleratedSeconds = Math.ceil(toleratedSilence.total / 1000)
+      const setting = findDelayingSetting(toleratedSilence)
+      return createFinding('member.silent', { node, toleratedSeconds, setting })
+    })
 }
 
 /** Returns the setting that accounts for most of the wait. */
