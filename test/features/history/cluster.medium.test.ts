@@ -144,7 +144,7 @@ test('a probe reaches every member, causes one event, and changes no ring', asyn
   let events = 0
   n2.on('member.facts', ({ details }) => (events += Number(details.keys.includes('murmur.probe'))))
   const { epoch } = n1.node.status(0)
-  const { code, probes } = await probe(n1, '--count', '2', '--timeout', '120')
+  const { code, probes } = await probe(n1, '--count', '2', '--timeout', '2min')
   expect({ code, events }).toEqual({ code: 0, events: 2 })
   const reached = { millis: expect.any(Number), differs: [] }
   const expected = { converged: true, epoch, members: [reached, reached], unmeasured: [] }

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../cli/command-context.ts'
 import type { FeatureCommands } from '../../../cli/feature-commands.ts'
-import { integerParser } from '../../../cli/numbers.ts'
+import { integerParser, wholeSecondsParser } from '../../../cli/numbers.ts'
 import { defineQueryCommand } from '../../../cli/query-options.ts'
 import type { ConvergenceOptions } from './convergence.ts'
 import type { HistoryOptions } from './history.ts'
@@ -45,7 +45,7 @@ function addConvergenceCommand(program: Command, context: CommandContext): void 
     .option(
       '--timeout <SECONDS>',
       'wait up to this long for each probe (default: 10)',
-      integerParser(1, 120),
+      wholeSecondsParser(1, 120),
     )
     .option('--report <FILE>', "write an HTML report with the curve, beside the simulator's")
     .addHelpText('after', CONVERGENCE_NOTES)
