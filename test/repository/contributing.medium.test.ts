@@ -111,7 +111,7 @@ const otherUsersByFeature = new Map(
 )
 /** The build scripts refer to files by path, without importing them. */
 const buildScripts = readdirSync('scripts')
-  .filter((name) => name.endsWith('.mjs'))
+  .filter((name) => name.endsWith('.ts'))
   .map((name) => ({ path: `scripts/${name}`, text: readFileSync(`scripts/${name}`, 'utf8') }))
 
 /** Returns the folder of a feature, and those of the features that depend on it. */
