@@ -3,7 +3,8 @@
  * record and the rest of its block; this reader reports it. The format is described in LevelDB's
  * log_format.md: blocks of 32 KiB, and records with a CRC-32C, length and type.
  */
-import { crc32c } from 'node:zlib'
+// A named import would fail on an older Node.js, before the check of its version.
+import * as zlib from 'node:zlib'
 
 declare module 'node:zlib' {
   /** Node's types lack it. */
@@ -281,7 +282,7 @@ export function hasCorruptLength(log: Buffer, offset: number): boolean {
   const stored = log.readUInt32LE(offset)
   let crc = 0
   for (let at = offset + 6; at < log.length; at++) {
-    crc = crc32c(log.subarray(at, at + 1), crc)
+    crc = zlib.crc32c(log.subarray(at, at + 1), crc)
     if (maskCrc(crc) === stored) return true
   }
   return false
@@ -292,7 +293,7 @@ export function hasCorruptLength(log: Buffer, offset: number): boolean {
  * a CRC is weak.
  */
 export function computeLogChecksum(record: Uint8Array): number {
-  return maskCrc(crc32c(record))
+  return maskCrc(zlib.crc32c(record))
 }
 
 function maskCrc(crc: number): number {
