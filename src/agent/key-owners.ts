@@ -61,7 +61,7 @@ interface OwnershipCache {
 
 export class KeyOwners {
   private readonly node: Node
-  private readonly getUrl: (hostId: HostId) => string | undefined
+  readonly getUrl: (hostId: HostId) => string | undefined
   private cache: OwnershipCache | undefined
 
   /** @param getUrl returns the URL that a member's application has published */

@@ -221,6 +221,16 @@ test('an agent names the holder of exactly that lock, and takes none', async () 
   await expect(b.holderOf('job')).rejects.toMatchObject({ code: 'lock.closed' })
 })
 
+test('an agent names a holder that is no member of the ring, with its URL', async () => {
+  const a = await start('a')
+  const settings = { expect: 0, standby: true, ephemeral: true, dataDir: undefined }
+  const web = await start('web', { ...settings, seeds: [a.address] })
+  web.url = 'http://127.0.0.1:8080'
+  await web.lock('job')
+  expect(await a.holderOf('job')).toMatchObject({ hostId: web.hostId, name: 'web' })
+  await until(async () => (await a.holderOf('job'))?.url === web.url)
+})
+
 test('disposal drains an agent, which ends its events; leaving a loop does not', async () => {
   let events: Promise<unknown[]>
   {

@@ -8,6 +8,7 @@ import type { MessageText } from '../../base/message.ts'
 import { isLockEvent, type LockEvent } from '../../locks/lock-event.ts'
 import { createFinding } from '../../reports/finding.ts'
 import { collectSelfReportedFindings } from '../../reports/metadata/findings-metadata.ts'
+import type { ProgramNode } from '../../agent/key-owners.ts'
 import { createFencingFloorHandlers, fetchHighestToken } from './agent/fencing-floor.ts'
 import { HolderWatch } from './agent/holder-watch.ts'
 import { lead, type LeadOptions, type LeaderRun } from './agent/lead.ts'
@@ -62,14 +63,14 @@ export interface LocksFacade {
    *
    * @example
    *   const leader = await agent.holderOf('nightly')
-   *   const url = agent.members().find(({ hostId }) => hostId === leader?.hostId)?.url
+   *   if (leader !== null) console.log(`${leader.name} leads, at ${leader.url}`)
    *
    * @throws {LockError} if no majority of the voters responds. If `signal` aborts, throws its reason.
    */
   holderOf(
     name: string,
     options?: { readonly signal?: AbortSignal | undefined },
-  ): Promise<LockHolder | null>
+  ): Promise<(LockHolder & Pick<ProgramNode, 'url'>) | null>
 }
 
 interface LocksState extends FeatureState, LockRouteDeps {
@@ -222,7 +223,13 @@ function createFacade(host: Host, locks: AgentLocks): LocksFacade {
     },
     async holderOf(name, options) {
       checkOptions(options, { signal: true })
-      return waitUnlessAborted(options?.signal, () => locks.findHolder(name))
+      const holder = await waitUnlessAborted(options?.signal, () => locks.findHolder(name))
+      if (holder === null) return null
+      // The ring names no standby agent, and `members()` omits application hosts.
+      const { members } = host.node.view(host.clock.now(), [holder.hostId])
+      const member = members.find(({ hostId }) => hostId === holder.hostId)
+      const url = host.owners.getUrl(holder.hostId) ?? ''
+      return { ...holder, name: member?.name ?? holder.name, ...(url !== '' && { url }) }
     },
   }
 }
