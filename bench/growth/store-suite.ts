@@ -12,9 +12,12 @@ import { createCaseBuilders, range, request, single, type Suite } from './suite.
 /** Far shorter than the gap between two routine rounds of an agent. */
 const ROUNDS_POLL_MS = 4000
 
-/** A store that has connected compares all its ranges, and is idle only afterwards. */
+/**
+ * A store that has connected compares all its ranges, and is idle only afterwards. That begins
+ * after a few seconds, so an interval with few rounds counts only once many have completed.
+ */
 async function awaitCatchUp(): Promise<void> {
-  for (let before = 0, rounds = 0; rounds === 0 || rounds - before > RING_SIZE;) {
+  for (let before = 0, rounds = 0; before <= RING_SIZE || rounds - before > RING_SIZE;) {
     await sleep(ROUNDS_POLL_MS)
     before = rounds
     rounds = 0
