@@ -3,13 +3,8 @@ import { manualStep, waitStep, type AdvisedStep } from '../../base/advice.ts'
 import { formatList } from '../../base/format-list.ts'
 import { command, msg } from '../../base/message.ts'
 import { DROPPED_KEYSPACES_SETTING } from '../../cluster/cluster-settings.ts'
-import { defineFinding, withVerb, type NodeEvidence } from './definition.ts'
+import { defineFinding, type NodeEvidence } from './definition.ts'
 import { compareNatural } from '../../base/natural-order.ts'
-
-/** `the store of n1 is down`, `the stores of n1 and n2 are down`. */
-export function describeDownStores(nodes: readonly string[]): string {
-  return `the ${nodes.length === 1 ? 'store' : 'stores'} of ${withVerb(nodes)} down`
-}
 
 /** `store of n1`, `stores of n1 and n2`. */
 function describeStores(nodes: readonly string[]): string {

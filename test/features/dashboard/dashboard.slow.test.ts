@@ -698,7 +698,7 @@ describeWithBrowser(
       await page.route('**/v1/**', recordWrites)
       await clickButton('Create a keyspace')
       const dialog = page.getByRole('dialog')
-      await dialog.getByLabel('Name').fill('unwanted')
+      await dialog.getByRole('textbox', { name: 'Name' }).fill('unwanted')
       // The preview arrives before the second click.
       await dialog.getByRole('button', { name: 'Preview' }).dblclick({ delay: 200 })
       await dialog.getByRole('button', { name: 'Create a keyspace' }).waitFor()

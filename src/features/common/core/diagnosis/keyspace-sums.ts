@@ -1,9 +1,9 @@
 /** An outage has a finding for each keyspace. A summary that has room for one shows their sum. */
 import { formatList } from '../../../../base/format-list.ts'
 import {
-  DATA_FINDINGS,
+  RANGE_FINDINGS,
   type KeyspaceAvailability,
-} from '../../../../reports/findings/data-findings.ts'
+} from '../../../../reports/findings/range-findings.ts'
 
 export interface SummableFinding {
   readonly code?: string | undefined
@@ -35,7 +35,7 @@ export function sumOverKeyspaces<F extends SummableFinding>(finding: F, all: rea
     unavailable: sum('unavailable'),
     atRisk: sum('atRisk'),
   } as const
-  const { cause, impact } = DATA_FINDINGS[code]
+  const { cause, impact } = RANGE_FINDINGS[code]
   return {
     ...finding,
     what: cause(evidence),
