@@ -13,6 +13,7 @@ import { LevelStorage } from '../../../../src/features/kv/agent/leveldb/level-st
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
 import { ALL_ROWS, decodeRowToken } from '../../../../src/features/kv/core/row.ts'
 import { StorageError, type Change, type Entry } from '../../../../src/base/storage.ts'
+import type { StreamProgress } from '../../../../src/cluster/changes/wire/streaming-metadata.ts'
 import type { RangeStreamTask } from '../../../../src/cluster/ring-event.ts'
 import { rangeContains } from '../../../../src/ring/range.ts'
 import { token } from '../../../ring/arbitrary.ts'
@@ -388,6 +389,35 @@ test('a move of many ranges reuses its connections, and reports completion exact
   expect(source.sockets.size).toBeLessThanOrEqual(4)
   const range = { left: mustExist(boundaries[0]), right: mustExist(boundaries[16]) }
   expect(await target.readAllRows()).toEqual(rowsInRange(rows, range))
+})
+
+test.each([
+  { first: 2000, second: 0 },
+  { first: 0, second: 2000 },
+  { first: 2000, second: 2000 },
+])('the bytes left are estimated for keyspaces of $first and $second rows', async (counts) => {
+  const target = await cluster.add('y')
+  const source = await cluster.add('c')
+  const keyspaces = Object.entries(counts)
+  const rows = keyspaces.flatMap(([keyspace, count]) => createRows(count, 100, 1, keyspace))
+  await source.writeRows(rows)
+  const getBoundary = (i: number) => token(-(2n ** 63n) + BigInt(i) * 2n ** 60n)
+  const ranges = [0, 1, 2, 3].map((i) => ({ left: getBoundary(i), right: getBoundary(i + 1) }))
+  const tasks = keyspaces.flatMap(([keyspace]) =>
+    ranges.map((range) => ({ ...task, keyspace, range, share: 1 / 16 })),
+  )
+  const streamer = target.createStreamer({ parallel: 1 })
+  const reports: StreamProgress[] = []
+  source.onStream = () => Promise.resolve(void reports.push(...streamer.progress()))
+  streamer.startMove(createStreamEffect(tasks))
+  await until(() => target.completedMoves.length === 1, 'streaming to complete')
+  const inRanges = rowsInRange(rows, { left: getBoundary(0), right: getBoundary(4) })
+  const total = totalBytes(rows.filter(({ key }) => inRanges.has(toHex(key))))
+  const errors = reports
+    .filter(({ rangesDone }) => rangesDone >= keyspaces.length)
+    .map(({ bytes, bytesLeft }) => Math.abs((bytes + (bytesLeft ?? 0)) / total - 1))
+  expect(errors).not.toEqual([])
+  expect(Math.max(...errors)).toBeLessThan(0.3)
 })
 
 test('ranges whose source is down do not block other ranges', async () => {

@@ -53,8 +53,8 @@ interface MoveJob {
   readonly move: string
   readonly transfers: readonly RangeTransfer[]
   readonly startedAt: number
-  /** The fraction that had already been streamed when this process started the job. */
-  readonly initialFraction: number
+  /** The fraction of each transfer that had already been streamed when this process started the job. */
+  readonly initialFractions: ReadonlyMap<RangeTransfer, number>
 }
 
 export class RangeStreamer implements Pick<Service, 'answer'> {
@@ -89,14 +89,13 @@ export class RangeStreamer implements Pick<Service, 'answer'> {
     if (tasks.length === 0 || this.shutdown.isStopped) return
     const peers = new PrefillPeers(this.deps)
     const transfers = tasks.map((task) => this.createTransfer(move, epoch, task, peers))
-    const fraction = computeDoneFraction(transfers)
     this.jobs.set(move, {
       move,
       transfers,
       startedAt: this.deps.time.now(),
-      initialFraction: fraction,
+      initialFractions: new Map(transfers.map((transfer) => [transfer, transfer.fraction])),
     })
-    void this.runMove(move, transfers)
+    void this.runMove(move, putSamplesFirst(transfers))
   }
 
   setRate(rate: number): void {
@@ -224,15 +223,41 @@ class TransferSlots {
   }
 }
 
-function computeProgress(
-  { move, transfers, startedAt, initialFraction }: MoveJob,
-  now: Millis,
-): StreamProgress {
-  const fraction = computeDoneFraction(transfers)
-  const bytes = [...sumBytesBySource(transfers).values()].reduce((sum, each) => sum + each, 0)
-  const gained = fraction - initialFraction
-  const bytesLeft = gained > 0 ? Math.round((bytes * (1 - fraction)) / gained) : null
+/** Moves one range of each keyspace to the front, so that the size of each is soon known. */
+function putSamplesFirst(transfers: readonly RangeTransfer[]): RangeTransfer[] {
+  const samples = groupByKeyspace(transfers).flatMap(
+    (group) => group.find(({ fraction }) => fraction < 1) ?? [],
+  )
+  return [...new Set([...samples, ...transfers])]
+}
+
+function groupByKeyspace(transfers: readonly RangeTransfer[]): RangeTransfer[][] {
+  return [...Map.groupBy(transfers, ({ task }) => task.keyspace).values()]
+}
+
+/** Returns what this process has streamed and what is left, as shares of the ring, and the bytes so far. */
+function measureTransfers(transfers: readonly RangeTransfer[], { initialFractions }: MoveJob) {
+  const sums = { gained: 0, left: 0, bytes: 0 }
+  for (const transfer of transfers) {
+    const { task, fraction, bytesBySource } = transfer
+    sums.gained += task.share * (fraction - (initialFractions.get(transfer) ?? 0))
+    sums.left += task.share * (1 - fraction)
+    for (const bytes of bytesBySource.values()) sums.bytes += bytes
+  }
+  return sums
+}
+
+function computeProgress(job: MoveJob, now: Millis): StreamProgress {
+  const { move, transfers, startedAt } = job
+  const all = measureTransfers(transfers, job)
+  // Keyspaces differ in size. One that has not begun is assumed to be average.
+  const bytesLeft = groupByKeyspace(transfers).reduce((sum, group) => {
+    const own = measureTransfers(group, job)
+    const { bytes, gained } = own.gained > 0 ? own : all
+    return sum + (own.left * bytes) / gained
+  }, 0)
   const seconds = (now - startedAt) / 1000
+  const secondsLeft = seconds * (all.bytes > 0 ? bytesLeft / all.bytes : all.left / all.gained)
   // Deduplicate, because several ranges often wait for the same reason.
   const causes = new Map(
     transfers.flatMap(({ waitReason }) =>
@@ -243,10 +268,10 @@ function computeProgress(
     move,
     ranges: transfers.length,
     rangesDone: transfers.filter((transfer) => transfer.fraction === 1).length,
-    fraction,
-    bytes,
-    bytesLeft,
-    secondsLeft: gained > 0 ? Math.round((seconds * (1 - fraction)) / gained) : null,
+    fraction: computeDoneFraction(transfers),
+    bytes: all.bytes,
+    bytesLeft: all.gained > 0 ? Math.round(bytesLeft) : null,
+    secondsLeft: all.gained > 0 ? Math.round(secondsLeft) : null,
     waitsFor: [...causes.keys()],
     causes: [...causes.values()],
   }
