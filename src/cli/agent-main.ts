@@ -39,5 +39,9 @@ export function runAgentCommand(args: readonly string[]): Promise<number> {
  * handler decides for itself when to exit.
  */
 function forceExit(): void {
-  if (process.listenerCount('SIGTERM') === 0) process.exit()
+  if (process.listenerCount('SIGTERM') > 0) return
+  // `process.exit` waits for Node's I/O threads, so a hung file would block it for good.
+  const hasHungFile = process.getActiveResourcesInfo().some((name) => name.startsWith('FSReq'))
+  if (hasHungFile && process.exitCode === 0) process.kill(process.pid, 'SIGTERM')
+  process.exit()
 }

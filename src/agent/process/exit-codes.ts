@@ -12,7 +12,11 @@ interface ExitCode {
 }
 
 export const AGENT_EXIT_CODES: readonly ExitCode[] = [
-  { code: 0, meaning: 'Stopped on request' },
+  {
+    code: 0,
+    meaning:
+      'Stopped on request. If a file hangs, the agent instead ends itself with SIGTERM after 10 s',
+  },
   { code: 1, meaning: 'A failure that a restart may fix: port, disk or file' },
   {
     code: 2,
