@@ -19,8 +19,12 @@ export function formatConvergence(probes: readonly ConvergenceResponse[]): strin
   const last = at(probes, probes.length - 1)
   const all = probes.flatMap(({ members }) => members)
   const unmeasured = new Map(probes.flatMap((it) => it.unmeasured).map((it) => [it.hostId, it]))
-  const notes =
-    unmeasured.size === 0 ? [] : [`Unmeasured: ${formatAbsentMembers([...unmeasured.values()])}.`]
+  const measured = new Set(all.map(({ hostId }) => hostId))
+  const notes = [
+    ...Map.groupBy(unmeasured.values(), ({ hostId }) =>
+      measured.has(hostId) ? 'Unmeasured in some probes' : 'Unmeasured',
+    ),
+  ].map(([label, members]) => `${label}: ${formatAbsentMembers(members)}.`)
   if (all.length === 0) return [`${last.origin} has no other member to measure.`, ...notes]
   const byMember = [...Map.groupBy(all, ({ hostId }) => hostId).values()]
     .map(sortByTime)
