@@ -1,6 +1,6 @@
 /** Tests `murmur history` and `murmur convergence` with real agents. */
 import { afterEach, expect, test } from '@jest/globals'
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
 import type { AgentCore } from '../../../src/agent/agent-interface.ts'
@@ -8,12 +8,15 @@ import { configurationOf } from '../../../src/agent/configuration/configuration.
 import type { Feature, Host } from '../../../src/agent/feature.ts'
 import { startAgent } from '../../../src/agent/start.ts'
 import { assertDefined, at } from '../../../src/base/assert.ts'
-import { encodeToBytes } from '../../../src/base/codec.ts'
+import { decodeBytes, encodeToBytes } from '../../../src/base/codec.ts'
 import { runCli } from '../../../src/cli/run.ts'
 import { historySchemas } from '../../../src/client/history-schemas.ts'
 import { responseSchemas } from '../../../src/client/response-schemas.ts'
 import type { Agent } from '../../../src/compose/agent.ts'
-import { probeResponse, type ProbeReport } from '../../../src/features/history/agent/messages.ts'
+import { TOTAL_BUDGET_BYTES } from '../../../src/features/history/agent/cluster-history.ts'
+import { LocalHistory } from '../../../src/features/history/agent/local-history.ts'
+import * as messages from '../../../src/features/history/agent/messages.ts'
+import { formatEntry } from '../../../src/features/history/core/entry.ts'
 import { feature as history } from '../../../src/features/history/index.ts'
 import { FEATURES } from '../../../src/features/list.ts'
 import { createFinding } from '../../../src/reports/finding.ts'
@@ -23,6 +26,7 @@ import { until } from '../../harness/until.ts'
 
 /** No pause of the machine that runs the test makes a down. */
 const SETTINGS = { api: '127.0.0.1:0', encryption: 'off', phiAcceptablePause: 60_000 }
+const DAY_MS = 86_400_000
 const variants: AgentCore[] = []
 afterEach(() => Promise.all(variants.splice(0).map((agent) => agent.stop('now'))))
 const { base, start } = setUpAgentFixture({ ...SETTINGS, minFreeDisk: 0, proposerDelay: 100 })
@@ -69,6 +73,21 @@ async function startVariant(seed: Agent, variant: Feature | undefined) {
   const agent = await startAgent(entries, configuration, {})
   variants.push(agent)
   await until(() => seed.members().some(({ hostId }) => hostId === agent.hostId))
+}
+
+/** Starts an agent that sends its own probe reports with a change. */
+function startReporter(origin: Agent, getChange: () => Partial<messages.ProbeReport>) {
+  return startVariant(origin, {
+    async open(host) {
+      const state = assertDefined(await history.open?.(host), 'a state')
+      const answer = () => {
+        const own = state.receiver.report(origin.hostId, '')
+        const report = { ...own, ageMicros: 0, ...getChange() }
+        return Promise.resolve(encodeToBytes(messages.probeResponse, report, 1000))
+      }
+      return { start: () => at(host.features.states, 0).peerRpc?.serve('history', { answer }) }
+    },
+  })
 }
 
 test('an outage and its cause outlast a restart of all agents', async () => {
@@ -124,18 +143,36 @@ test("it keeps ring changes and the codes of findings, but no setting's value or
   expect(stored.join()).not.toContain('secret')
 })
 
+test('a new node does not report the last ring change as if it happened on its arrival', async () => {
+  const n1 = await start('n1', { expect: 1 })
+  await untilRing(n1)
+  const n2 = await start('n2', { seeds: [n1.address] })
+  await until(() => [n1, n2].every(({ node }) => (node.status(0).epoch ?? 0) >= 2))
+  const changes = (await readHistory(n1)).items.filter(({ event }) => event === 'ring.changed')
+  expect(changes.slice(0, 2).map(({ agents }) => agents)).toEqual([1, 2])
+})
+
 test('an agent without a disk remembers, and one with a broken history still runs', async () => {
   const first = await start('n1')
   await first.ready
   await first.stop('now')
   writeFileSync(join(base, 'n1', 'history', 'owner'), '\0\0')
   const n1 = await start('n1')
-  const n2 = await start('n2', { ephemeral: true, dataDir: undefined, seeds: [n1.address] })
+  await start('n2', { ephemeral: true, dataDir: undefined, seeds: [n1.address] })
   await until(() => countUp(n1) === 2)
   const { items } = await readHistory(n1)
   const starts = items.filter((it) => [it, ...it.own].some(({ event }) => event === 'agent.ready'))
   expect(new Set(starts.map(({ node }) => node))).toEqual(new Set(['n1', 'n2']))
-  expect(existsSync(join((n2 as unknown as Host).configuration.dataDir, 'history'))).toBe(false)
+})
+
+test('an ephemeral agent writes nothing, even if the default data directory exists', async () => {
+  const agent = await start('n1', { ephemeral: true, dataDir: undefined })
+  const { clock, scope, node, configuration } = agent as unknown as Host
+  const host = { clock, scope, node, configuration: { ...configuration, dataDir: base } }
+  const { recorder } = new LocalHistory(host as Host)
+  recorder.handleNodeEvent({ kind: 'node.stalled', millis: 1000 })
+  await agent.stop('now')
+  expect(readdirSync(base)).toEqual([])
 })
 
 test('a probe reaches every member, causes one event, and changes no ring', async () => {
@@ -185,7 +222,7 @@ test('down and older members are unmeasured, and fail nothing', async () => {
   expect(await readHistory(n1)).toMatchObject({ agents: 1, missing: unmeasured })
 })
 
-test.each<{ change: Partial<ProbeReport>; code: number; expected: object }>([
+test.each<{ change: Partial<messages.ProbeReport>; code: number; expected: object }>([
   { change: { ageMicros: null }, code: 1, expected: { members: [{ millis: null }] } },
   { change: { membersDigest: 1 }, code: 1, expected: { members: [{ differs: ['members'] }] } },
   { change: { ringDigest: 'other' }, code: 1, expected: { members: [{ differs: ['ring'] }] } },
@@ -193,18 +230,73 @@ test.each<{ change: Partial<ProbeReport>; code: number; expected: object }>([
 ])('a member that reports $change gives the status $code', async ({ change, code, expected }) => {
   const n1 = await start('n1', { expect: 1 })
   await untilRing(n1)
-  await startVariant(n1, {
-    async open(host) {
-      const state = assertDefined(await history.open?.(host), 'a state')
-      const answer = () => {
-        const report = { ...state.receiver.report(n1.hostId, ''), ageMicros: 0, ...change }
-        return Promise.resolve(encodeToBytes(probeResponse, report, 1000))
-      }
-      return { start: () => at(host.features.states, 0).peerRpc?.serve('history', { answer }) }
-    },
-  })
+  await startReporter(n1, () => change)
   await until(() => n1.members().every(({ state }) => state === 'normal'))
   expect(await probe(n1, '--timeout', '1')).toMatchObject({ code, probes: [expected] })
+})
+
+test('a member that differs for a moment is asked again, and its arrival follows from the age', async () => {
+  const n1 = await start('n1')
+  let calls = 0
+  // Each survey makes two calls. This age puts the arrival before the publication.
+  await startReporter(n1, () => (++calls <= 2 ? { membersDigest: 1 } : { ageMicros: 1e9 }))
+  const { code, probes } = await probe(n1, '--timeout', '120')
+  expect({ code, probes }).toMatchObject({ code: 0, probes: [{ members: [{ millis: 0 }] }] })
+})
+
+test('a member that is up but sends no report fails the probe', async () => {
+  const n1 = await start('n1')
+  await startReporter(n1, () => {
+    throw new Error('broken')
+  })
+  const expected = { members: [{ millis: null }], unmeasured: [] }
+  expect(await probe(n1, '--timeout', '1')).toMatchObject({ code: 1, probes: [expected] })
+})
+
+test('an earlier probe does not count as the present one', async () => {
+  const n1 = await start('n1')
+  const n2 = await start('n2', { seeds: [n1.address] })
+  await until(() => countUp(n1) === 2)
+  expect((await probe(n1, '--timeout', '120')).code).toBe(0)
+  const { receiver } = (n2 as unknown as Host).features.get(history)
+  expect(receiver.report(n1.hostId, 'another').ageMicros).toBeNull()
+})
+
+test("a member gets its share of the budget, and its times are put on the asked agent's clock", async () => {
+  const n1 = await start('n1')
+  await start('n2', { seeds: [n1.address] })
+  const budgets: number[] = []
+  const answer = (_: string, body: Uint8Array) => {
+    budgets.push(assertDefined(decodeBytes(messages.readRequest, body), 'a request').maxBytes)
+    const now = Date.now() + DAY_MS
+    const time = now - 600_000
+    const fields = { hostId: 'id', name: 'odd', detail: '', millis: 0, mentions: [] }
+    const text = formatEntry({ time, event: 'ring.muted', ...fields })
+    const reply = { text, now, begins: 0, cutUntil: time - 1, clockSetAt: 0, startedAt: now }
+    return Promise.resolve(encodeToBytes(messages.readResponse, reply, 1000))
+  }
+  await startVariant(n1, {
+    open: (host) => ({
+      start: () => at(host.features.states, 0).peerRpc?.serve('history', { answer }),
+    }),
+  })
+  await until(() => countUp(n1) === 3)
+  const { items, cut } = await readHistory(n1, '--until', '5m')
+  expect({ items, cut, budgets }).toMatchObject({
+    items: [{ event: 'ring.muted', uncertain: true }],
+    cut: [{ name: 'odd' }],
+    budgets: [TOTAL_BUDGET_BYTES / 2],
+  })
+})
+
+test("an agent reads the range on the caller's clock", async () => {
+  const n1 = await start('n1')
+  await n1.ready
+  const now = Date.now() - DAY_MS
+  const filter = { topics: ['runs' as const], subjects: [], mentions: [], maxBytes: 1000 }
+  const { history: local } = (n1 as unknown as Host).features.get(history)
+  const { text } = await local.read({ now, since: now - 600_000, until: now, ...filter })
+  expect(text).toContain('agent.ready')
 })
 
 test('a second probe and a fifth survey are refused only while the others run', async () => {

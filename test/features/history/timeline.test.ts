@@ -39,6 +39,11 @@ test('a pause and a later restart take four lines, each with its cause', () => {
   ])
 })
 
+test('downs that different agents recorded an hour apart are two lines', () => {
+  const downs = [observe(1, 0, 'member.down'), observe(2, 3_600_000, 'member.down')]
+  expect(mergeTimeline(downs)).toHaveLength(2)
+})
+
 test('a stall explains no verdict from before it, and none on another node', () => {
   expect(
     summarize([

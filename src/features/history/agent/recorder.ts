@@ -9,6 +9,7 @@ import { BoundedMap } from '../../../base/bounded-map.ts'
 import type { Millis } from '../../../base/machine.ts'
 import { FINDINGS_METADATA_KEY } from '../../../base/metadata-keys.ts'
 import type { PlanReason } from '../../../cluster/record/reason.ts'
+import { findRingMember } from '../../../cluster/record/record.ts'
 import { PHI_CRASH_PROOF } from '../../../gossip/accusation.ts'
 import type { HostId, Identity } from '../../../gossip/identity.ts'
 import { isExpectedBack } from '../../../gossip/role.ts'
@@ -32,6 +33,7 @@ export class HistoryRecorder {
   private readonly add: (topic: Topic, entry: RecordedEntry) => void
   /** The members that this run has seen up or down. */
   private readonly met = new BoundedMap<HostId, true>(MAX_MET_MEMBERS)
+  private hasSeenRecord = false
   private findingCodes: ReadonlySet<string> = new Set()
   /** The wall clock minus the monotonic clock, at the last check. */
   private clockOffset: Millis
@@ -72,6 +74,7 @@ export class HistoryRecorder {
         this.record('runs', event.kind, { detail: event.as })
         break
       case 'ring.changed': {
+        if (this.checkIsEarlierRecord()) break
         const why = event.why.join('; ').slice(0, MAX_REASON_CHARS).toWellFormed()
         const mentions = [...new Set(event.reasons.flatMap(listNodes))].slice(0, MAX_MENTIONS)
         const detail = `epoch ${event.epoch}${why === '' ? '' : `: ${why}`}`
@@ -147,6 +150,14 @@ export class HistoryRecorder {
         this.met.delete(hostId)
         if (wasMet) record(event.kind === 'member.removed' ? { detail: event.as } : {})
     }
+  }
+
+  /** The first record that a new node receives may be months old. */
+  private checkIsEarlierRecord(): boolean {
+    if (this.hasSeenRecord) return false
+    this.hasSeenRecord = true
+    const { record, self } = this.host.node
+    return record !== undefined && findRingMember(record.record, self) === undefined
   }
 
   private recordFindings(): void {
