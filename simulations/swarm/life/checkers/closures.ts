@@ -72,6 +72,17 @@ function readClosures(subject: object): Closure[] {
     .filter(({ description }) => !SHARED_SCOPE.test(description))
     .map(({ description, object }) => ({
       owner: /\((.*)\)/.exec(description)?.[1] ?? '',
-      variables: object,
+      variables: Object.fromEntries(
+        Object.keys(object).map((name) => [name, readVariable(object, name)]),
+      ),
     }))
+}
+
+/** A variable whose declaration the function never reached holds nothing, and throws when it is read. */
+function readVariable(scope: DebuggerScope['object'], name: string): unknown {
+  try {
+    return scope[name]
+  } catch {
+    return undefined
+  }
 }
