@@ -10,7 +10,7 @@ import { monotonic } from '../system/clock.ts'
 import type { OperatorSources } from './operator-sources.ts'
 
 /** Enough for a seed that has just started, and less than a client's timeout. */
-const WAIT_MS: Millis = 3000
+export const SEED_WAIT_MS: Millis = 3000
 const POLL_MS: Millis = 100
 
 type SeedSources = Pick<OperatorSources, 'view' | 'listSeeds'>
@@ -38,7 +38,7 @@ export function withSilentSeeds(request: BootstrapCommand, sources: SeedSources)
 
 /** Waits briefly while an operator's bootstrap would be refused for a silent seed. Decides nothing. */
 export async function waitForSeeds(sources: OperatorSources): Promise<void> {
-  const deadline = monotonic() + WAIT_MS
+  const deadline = monotonic() + SEED_WAIT_MS
   const isHeld = (): boolean => {
     const { current, votedDigest, bootstrapFacts = [] } = sources.ring()
     if (current !== null || votedDigest !== '') return false

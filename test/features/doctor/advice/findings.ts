@@ -4,6 +4,7 @@
 import { openApi } from '../../../../src/agent/api/server.ts'
 import { getStepCommand, type AdvisedStep } from '../../../../src/base/advice.ts'
 import { assertDefined } from '../../../../src/base/assert.ts'
+import { observeUnmetSeeds, SEED_WAIT_MS } from '../../../../src/agent/operator/silent-seeds.ts'
 import { runCli } from '../../../../src/cli/run.ts'
 import { diagnose } from '../../../../src/features/doctor/core/doctor.ts'
 import type { Finding } from '../../../../src/reports/finding.ts'
@@ -35,6 +36,13 @@ export async function runCliAt(
   host: VirtualHost,
   argv: readonly string[],
 ): Promise<FakeContext & { readonly exitCode: number }> {
+  // The API waits for the seeds in real time, during which the world would stand still.
+  if (argv.includes('bootstrap'))
+    world.until(
+      () => observeUnmetSeeds(createVirtualAgentSources(world, host)).length === 0,
+      SEED_WAIT_MS,
+      10,
+    )
   const api = await openApiAt(world, host)
   const context = new FakeContext()
   const exitCode = await runCli([...argv.slice(1), '--api', api.address], context)
