@@ -179,7 +179,7 @@ test('drain releases the ports and the data directory', async () => {
   await Promise.all([a.stop('drain'), a.stop('drain')])
   await a.ended
   expect(received).toEqual(['agent.stopping a', 'self.left a', 'agent.stopped a'])
-  expect(await readdir(join(base, 'a'))).toEqual(['state', 'witness.json'])
+  expect(await readdir(join(base, 'a'))).toEqual(['history', 'state', 'witness.json'])
   await expect(fetch(`http://${a.api}/livez`)).rejects.toThrow()
   const restarted = await startAgent('a', { settings: { bind: a.address } })
   expect(restarted.address).toBe(a.address)

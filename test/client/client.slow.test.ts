@@ -75,6 +75,8 @@ test('the client has a method for every API route', () => {
     'scrapeTargets',
     'topKeys',
     'latency',
+    'history',
+    'convergence',
   ]
   // A route's name is its operation ID, which generated clients depend on.
   const methodsByRoute: Readonly<Record<string, keyof Client>> = {

@@ -625,7 +625,7 @@ const COMMANDS_TESTED_ELSEWHERE = [
     'leave',
     'cluster join-token',
   ],
-  ...['contract', 'explain', 'watch'],
+  ...['contract', 'explain', 'history', 'watch'],
 ]
 
 test('harmless commands that the advice suggests succeed as written', async () => {
@@ -662,7 +662,7 @@ test('every command that the doctor, the planner or the API suggests is covered 
     RESET,
     'murmur cluster recover',
   ].join('\n')
-  const folders = ['cluster', 'locks', 'reports', 'stops', 'node', 'agent/api']
+  const folders = ['cluster', 'locks', 'reports', 'stops', 'node', 'operations', 'agent/api']
   const suggestedCommands = readSources(...folders.map((name) => `src/${name}`)).flatMap(
     ({ text }) =>
       [
