@@ -24,5 +24,5 @@ test('12 agents with a tenth of the supported CPU time start, grow, recover from
     await cutPower(fleet),
   ]
   expect(results.map(({ seconds }) => seconds)).not.toContain(undefined)
-  expect(await countMissingRows(fleet)).toBe(0)
+  expect(await countMissingRows(fleet, { mayBeSlow: true })).toBe(0)
 }, 300_000)

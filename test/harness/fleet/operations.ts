@@ -49,14 +49,26 @@ export function importRows(fleet: SimulatedFleet): Promise<FleetResult> {
   return measure(() => isWritten)
 }
 
-/** Returns the number of imported rows that a read does not return. */
-export async function countMissingRows(fleet: SimulatedFleet): Promise<number> {
+/**
+ * Returns the number of imported rows that a read does not return.
+ *
+ * @param mayBeSlow repeats each read that times out, until the fleet's time limit
+ */
+export async function countMissingRows(
+  fleet: SimulatedFleet,
+  { mayBeSlow = false } = {},
+): Promise<number> {
   let missing: number | undefined
   coordinate(fleet, async (keyValue) => {
-    const reads = ROWS.map((row) => keyValue.getMerged(row, REQUEST_TIMEOUT_MS))
-    missing = (await Promise.all(reads)).filter(
-      (each) => each.kind !== 'ended' || each.outcome.kind !== 'row' || each.outcome.value === null,
-    ).length
+    const isFound = async (row: (typeof ROWS)[number]): Promise<boolean> => {
+      const result = await keyValue.getMerged(row, REQUEST_TIMEOUT_MS)
+      if (result.kind !== 'ended') return false
+      const { outcome } = result
+      if (mayBeSlow && outcome.kind === 'failed' && outcome.trouble === 'timeout')
+        return isFound(row)
+      return outcome.kind === 'row' && outcome.value !== null
+    }
+    missing = (await Promise.all(ROWS.map(isFound))).filter((found) => !found).length
   })
   await fleet.waitFor(() => missing !== undefined)
   return missing ?? ROWS.length
