@@ -58,7 +58,8 @@ export interface RingOutcome extends Omit<RunOutcome, 'counts' | 'measures'> {
 
 /** The interval of the periodic checks of watermarks and overdue requests. */
 const CHECK_INTERVAL_MS: Millis = 500
-const STAGE_TIMEOUT_MS: Millis = 15_000
+/** External stores that keep failing can hold a movement in its first stage for tens of seconds. */
+const STAGE_TIMEOUT_MS: Millis = 60_000
 /** A stage can end after a few round trips. */
 const STAGE_POLL_MS: Millis = 1
 const LOST_RANGE_EXEMPTION = 'the final checks of rows need a majority in every range'

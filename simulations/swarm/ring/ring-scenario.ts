@@ -73,7 +73,7 @@ export type RingAction =
       readonly by: string
       readonly cancels?: string
     }
-  /** Delays all later steps until a movement is in this stage, for at most 15 s. */
+  /** Delays all later steps until a movement is in this stage, for at most 60 s. */
   | { readonly kind: 'await stage'; readonly stage: 'prepare' | 'read-new' }
   /** Injects a fault into the next node that performs `on`, after a delay of `wait`. */
   | {
