@@ -6,11 +6,18 @@ import { tryRingScenario } from '../../../simulations/swarm/ring/ring-trial.ts'
 test.each([
   { seed: 66, what: 'a refused removal rolls no movement back' },
   { seed: 68, what: 'the advice on a join whose source is dead ends its wait' },
-  { seed: 144, what: 'a batch of joins makes way for a removal, and is not banned' },
   { seed: 133, what: 'a decommission names the dead lock voters that it needs' },
   { seed: 137, what: 'a decommission and the removal of lock voters do not wait for each other' },
   { seed: 179, what: 'a dead voter without a successor does not block the replacement of others' },
   { seed: 597, what: 'the advice ends replacements that each need the other dead members' },
 ])('$what', async ({ seed }) => {
   expect((await tryRingScenario(drawDeadNodes(seed), seed)).violation).toBeNull()
+})
+
+test('a batch of joins makes way for a removal, and is not banned', async () => {
+  const seed = 144
+  expect(await tryRingScenario(drawDeadNodes(seed), seed)).toMatchObject({
+    violation: null,
+    counts: { 'aborts from prepare': 2 },
+  })
 })

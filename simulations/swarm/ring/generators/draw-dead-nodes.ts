@@ -73,16 +73,19 @@ function drawLostReplica(random: Random): Script {
     { at: removalAt, action: { kind: 'replace', node: 'n2', by: 'n9' } },
   ])
   const cancel = requestAt(removalAt + random.between(0, 1500), { kind: 'cancel' })
+  const replicationFactor = random.pick([1, 2, 2, 3])
+  const change = random.pick([start, start, start, leave])
+  // The voters postpone a join for this removal, but only if it has started and still needs n2.
+  const postponesJoin =
+    change === start && replicationFactor === 2 && removal.action.kind === 'request' && loseData
+  const death: RingStep[] = postponesJoin
+    ? [{ at: start.at, action: { kind: 'await stage', stage: 'prepare' } }, crash(start.at, 'n2')]
+    : [crash(crashAt, 'n2')]
   return {
     initialSize,
     nodes: listNodes(Array<string>(9).fill('dc1'), initialSize),
-    replicationFactor: random.pick([1, 2, 2, 3]),
-    steps: [
-      random.pick([start, start, start, leave]),
-      crash(crashAt, 'n2'),
-      removal,
-      ...(random.int(4) === 0 ? [cancel] : []),
-    ],
+    replicationFactor,
+    steps: [change, ...death, removal, ...(random.int(4) === 0 ? [cancel] : [])],
   }
 }
 
