@@ -43,6 +43,10 @@ const UNREACHED_FILES: Readonly<Record<string, readonly string[]>> = {
     'cluster/changes/rules/lost-ring.ts',
     'node/new-identity.ts',
   ],
+  'No scenario registers a service, and these only encode services': inFolder(
+    'reports/metadata',
+    'service-codecs service-health-metadata service-metadata',
+  ),
   'Only simulated baselines run it': ['gossip/dissemination/periodic-sync.ts'],
   'The swarm forms its clusters by gossip': ['gossip/membership/preset-members.ts'],
   'Only the stored data of old rings needs them': [
