@@ -28,7 +28,7 @@ test('every subcommand that is not also a command suggests its group', async () 
     .flatMap((group) => listSubcommands(group).map((each) => [group.name(), each.name()] as const))
     .filter(([, name]) => !commands.has(name))
   expect(paths.map(([, name]) => name)).toEqual(
-    expect.arrayContaining(['bootstrap', 'kill', 'add', 'convergence']),
+    expect.arrayContaining(['bootstrap', 'kill', 'add', 'detection']),
   )
   for (const [group, name] of paths) await expectSuggestion([name], `${group} ${name}`)
 })

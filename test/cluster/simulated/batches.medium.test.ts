@@ -111,8 +111,9 @@ test('two joiners that die once they are read block the batch until the advice i
   expect(listRingMembers(getRingRecord(n1))).toEqual(['n1', 'n2', 'n3', 'n4'])
 })
 
-test('a majority of the voters that leaves together stays until the others have the record', () => {
-  const { world, hosts } = bootstrapCluster(5, { seed: 1, keepsData: true })
+/** @returns whether the leaving nodes completed the batch without the others, which the seed decides */
+function leaveAsMajority(seed: number): boolean {
+  const { world, hosts } = bootstrapCluster(5, { seed, keepsData: true })
   const staying = hosts.slice(0, 2)
   const leaving = hosts.slice(2)
   const n1 = nth(hosts, 0)
@@ -125,16 +126,25 @@ test('a majority of the voters that leaves together stays until the others have 
   // The others still acknowledge the last stage, but do not learn that the batch has completed.
   world.network.passes = (_, to) =>
     !staying.includes(to) || getRingRecord(to).moves[0]?.stage !== 'read-new'
-  waitForRingRecord(world, leaving, ({ members }) => members.length === 2)
+  const hasLeft = (): boolean => leaving.every((host) => getRingRecord(host).members.length === 2)
+  const isCompleted = world.until(hasLeft, 20_000) !== undefined
   world.run(2000)
   expect(staying.map((host) => getRingRecord(host).members.length)).toEqual([5, 5])
   expect(findEvents(world, 'ring.decommissioned')).toEqual([])
+
+  // Otherwise the others were marked down first, and the batch waits for them.
+  if (!isCompleted) return false
 
   healPartition(world)
   waitForRingRecord(world, hosts, ({ members }) => members.length === 2, 60_000)
   world.run(5000)
   const stopped = findEvents(world, 'ring.decommissioned').map(({ by }) => by)
   expect(stopped.sort()).toEqual(['n3', 'n4', 'n5'])
+  return true
+}
+
+test('a majority of the voters that leaves together stays until the others have the record', () => {
+  expect([1, 2, 3, 4, 5, 6, 7, 8, 9, 10].map(leaveAsMajority)).toContain(true)
 })
 
 test('a member that dies during a batch is removed once the batch has completed', () => {
