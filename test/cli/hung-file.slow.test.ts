@@ -15,9 +15,10 @@ test('a stopped agent ends by SIGTERM if a file operation never returns', async 
   const cwd = directory.path
   // Opening a named pipe that nobody writes to blocks a thread, as a hung disk does.
   execFileSync('mkfifo', ['pipe'], { cwd })
-  writeFileSync(join(cwd, 'hang.cjs'), "require('node:fs').promises.open('pipe')")
+  const preload = join(cwd, 'hang.cjs')
+  writeFileSync(preload, "require('node:fs').promises.open('pipe')")
   const flags = '--bind 127.0.0.1:0 --api off --encryption off --log-format json'.split(' ')
-  const child = spawn(process.execPath, ['--require', './hang.cjs', MAIN, 'agent', ...flags], {
+  const child = spawn(process.execPath, ['--require', preload, MAIN, 'agent', ...flags], {
     cwd,
     stdio: ['ignore', 'pipe', 'inherit'],
   })
