@@ -141,22 +141,23 @@ describe('a rack dies while another node is decommissioned', () => {
 })
 
 test('the voters object to a proposer that was paused, and has missed the deaths', () => {
-  // Which of them has its turn before it learns of the deaths depends on the record's digest.
-  for (const paused of ['n1', 'n3', 'n4']) {
-    const { world, members, decommission, remove } = createRing()
-    decommission('n1')
-    const isReadingNew = (): boolean =>
-      getRingRecord(world.host(paused)).moves[0]?.stage === 'read-new'
-    world.until(isReadingNew, 2 * STREAM_MS, 0.1)
-    // Without its vote, the others can agree on nothing once the rack is dead.
-    injectFault(world, { kind: 'stall', nodes: [paused], span: 2 * DETECTION_MS })
-    for (const name of ['n2', 'n5']) world.crash(world.host(name))
-    world.run(4 * DETECTION_MS)
-    expect(members()).toContain('n1 leaving')
-    remove(['n2', 'n5'])
-    world.run(3 * STREAM_MS)
-    expect(members()).toEqual(['n1', 'n3', 'n4'])
-  }
+  // Which of them has its turn before it learns of the deaths depends on the record's digest, and so on its level.
+  for (const level of [BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL])
+    for (const paused of ['n1', 'n3', 'n4']) {
+      const { world, members, decommission, remove } = createRing(FIVE_NODES, level)
+      decommission('n1')
+      const isReadingNew = (): boolean =>
+        getRingRecord(world.host(paused)).moves[0]?.stage === 'read-new'
+      world.until(isReadingNew, 2 * STREAM_MS, 0.1)
+      // Without its vote, the others can agree on nothing once the rack is dead.
+      injectFault(world, { kind: 'stall', nodes: [paused], span: 2 * DETECTION_MS })
+      for (const name of ['n2', 'n5']) world.crash(world.host(name))
+      world.run(4 * DETECTION_MS)
+      expect(members()).toContain('n1 leaving')
+      remove(['n2', 'n5'])
+      world.run(3 * STREAM_MS)
+      expect(members()).toEqual(['n1', 'n3', 'n4'])
+    }
 })
 
 test('the death of one node does not delay a decommission', () => {
