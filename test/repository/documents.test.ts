@@ -15,6 +15,7 @@ import { getStepCommand } from '../../src/base/advice.ts'
 import { listRecoverySteps } from '../../src/cluster/recovery-advice.ts'
 import type { Command } from 'commander'
 import { bootstrapRing, hostIdFor } from '../cluster/fixture.ts'
+import { listHeadingAnchors } from '../harness/headings.ts'
 import { readSources } from '../harness/sources.ts'
 import { FakeContext } from '../cli/fake-context.ts'
 
@@ -44,15 +45,6 @@ const PAGES = [
 const context = new FakeContext()
 const program = buildProgram(context)
 addSimulations(program, context)
-
-/** Returns the anchor IDs that GitHub generates for the headings of a page. */
-const listHeadingAnchors = (text: string): readonly string[] =>
-  [...text.matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) =>
-    heading
-      .toLowerCase()
-      .replace(/[^\w\- ]/g, '')
-      .replaceAll(' ', '-'),
-  )
 
 describe.each(PAGES)('%s', (page) => {
   const text = read(page)
