@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs or upgrades an agent on each host of a list, one after another: docs/install.md.
+# Installs or upgrades an agent on each host of a list, one after another: docs/packages.md.
 set -eu
 
 usage() {

@@ -227,7 +227,7 @@ function addCommonOptions(command: Command): Command {
       ).conflicts('allMeasures'),
     )
     .option('--dry-run', 'describe the scenario without running it')
-    .option('--json', 'print JSON (stable; see docs/simulations.md)')
+    .option('--json', 'print JSON (stable; see docs/simulator-reference.md)')
     .option('--report <FILE>', 'write a self-contained HTML report with plots')
     .option('--figure <FILE>', "write the scenario's main plot, as SVG or PDF")
     .option('--title <TEXT>', 'the title of the figure; an empty one leaves it out')
@@ -308,7 +308,7 @@ function addSwarmCommand(simulate: Command, context: CommandContext): void {
       ),
     )
     .option('--workers <N>', 'worker threads (default: one per CPU)', createIntegerParser(1, 256))
-    .option('--json', 'print JSON (stable; see docs/simulations.md)')
+    .option('--json', 'print JSON (stable; see docs/simulator-reference.md)')
     .addHelpText('after', SWARM_HELP)
   addShowOptions(swarm).action(async (options: SwarmOptions) => {
     const { runSwarm } = await import('./swarm/swarm.ts')

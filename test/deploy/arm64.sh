@@ -6,7 +6,7 @@
 require root image:debian:bookworm-slim "$CHECKOUT/release/SHA256SUMS"
 agent_timeout=300
 for_arm() { sed 's/x64/arm64/; s/amd64/arm64/' <<<"$1"; }
-unpack_archive() { in=/release on "$1" "$(for_arm "$(doc_command docs/install.md 'tar -xzf murmur-0.14.0-linux-x64.tar')"); $(for_arm "$(doc_command docs/install.md 'ln -sf /opt/murmur-0.14.0-linux-x64/')")"; }
+unpack_archive() { in=/release on "$1" "$(for_arm "$(doc_command docs/packages.md 'tar -xzf murmur-0.14.0-linux-x64.tar')"); $(for_arm "$(doc_command docs/packages.md 'ln -sf /opt/murmur-0.14.0-linux-x64/')")"; }
 
 hosts debian:bookworm-slim --interactive --init
 unpack_archive 1

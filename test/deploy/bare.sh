@@ -9,7 +9,7 @@ require root "image:debian:$suite-slim" "$CHECKOUT/release/SHA256SUMS"
 hosts "debian:$suite-slim" --interactive --init
 check 'there is no Node, npm, Python or compiler' on 1 '! command -v node npm python3 cc'
 check 'docs/install.md leads to three agents in one ring within five minutes' follow_install_guide
-in=/release check 'the checksums match' on 1 "$(doc_command docs/install.md 'sha256sum --check')"
+in=/release check 'the checksums match' on 1 "$(doc_command docs/packages.md 'sha256sum --check')"
 remove_hosts
 
 # Each host installs the command differently. The two extra packages do not include Node.
@@ -18,9 +18,9 @@ image_with "packages-$suite" "host-$suite" 'apt-get install python3-venv rpm'
 hosts "packages-$suite" --systemd always
 within 60 on_all 'systemctl is-system-running' >/dev/null
 in=/release check 'the .deb installs' on 1 "$(doc_command docs/install.md 'dpkg --install')"
-in=/release check 'the archive installs' on 2 "$(doc_command docs/install.md 'tar -xzf murmur-0.14.0-linux-x64.tar'); $(doc_command docs/install.md 'ln -sf /opt/murmur-0.14.0-linux-x64/')"
-in=/release check 'the wheel installs' on 3 "$(doc_command docs/install.md 'python3 -m venv'); $(doc_command docs/install.md '/opt/murmuration/bin/pip')
-  $(doc_command docs/install.md 'ln -s /opt/murmuration')"
+in=/release check 'the archive installs' on 2 "$(doc_command docs/packages.md 'tar -xzf murmur-0.14.0-linux-x64.tar'); $(doc_command docs/packages.md 'ln -sf /opt/murmur-0.14.0-linux-x64/')"
+in=/release check 'the wheel installs' on 3 "$(doc_command docs/packages.md 'python3 -m venv'); $(doc_command docs/packages.md '/opt/murmuration/bin/pip')
+  $(doc_command docs/packages.md 'ln -s /opt/murmuration')"
 join_with_token() {
   local join
   start_in_background 1 "$(doc_command docs/install.md 'murmur agent --new')" && within 60 join_token || return

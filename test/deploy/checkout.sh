@@ -18,12 +18,12 @@ online() { # IMAGE FOLDER SCRIPT
 shared=(--volume "$folder/local:/usr/local" --volume "$folder/checkout:/path/to/checkout" --volume "$folder/program:/program")
 with_npm() { online debian:bookworm-slim "$@"; }
 hosts debian:bookworm-slim --interactive --init "${shared[@]}"
-check 'npm installs the command from a checkout' with_npm /path/to/checkout "$(doc_command docs/install.md 'npm install --global "')"
+check 'npm installs the command from a checkout' with_npm /path/to/checkout "$(doc_command docs/packages.md 'npm install --global "')"
 check 'an agent installed from a checkout keeps a row across a restart' row_survives_restart 1
 with_npm / 'npm uninstall --global murmuration-cluster; ! command -v murmur' >/dev/null 2>&1
-check 'npm installs the command from the release tarball' with_npm /release "$(doc_command docs/install.md 'npm install --global ./')"
+check 'npm installs the command from the release tarball' with_npm /release "$(doc_command docs/packages.md 'npm install --global ./')"
 check 'an agent installed from the tarball keeps a row across a restart' row_survives_restart 1
-check 'npm installs the library from a checkout' with_npm /program "npm init --yes; $(doc_command docs/install.md 'npm install "./')"
+check 'npm installs the library from a checkout' with_npm /program "npm init --yes; $(doc_command docs/packages.md 'npm install "./')"
 in=/program check 'an application imports the library' on 1 "node --input-type module --eval \"import { runAgent } from 'murmuration-cluster'\""
 start_five_agents() {
   start_in_background 2 "{ cd /path/to/checkout; $(doc_command README.md 'npm start')
@@ -35,9 +35,9 @@ remove_hosts
 image_with pipx debian:bookworm-slim 'apt-get install pipx'
 shared=(--volume "$folder/opt:/opt" --volume "$folder/bin:/usr/local/bin")
 hosts pipx --interactive --init "${shared[@]}" --entrypoint sh
-check 'pipx installs the command on a host without Node' online pipx /release "! command -v node && $(doc_command docs/install.md 'PIPX_HOME=')"
+check 'pipx installs the command on a host without Node' online pipx /release "! command -v node && $(doc_command docs/packages.md 'PIPX_HOME=')"
 check 'an agent installed with pipx keeps a row across a restart' row_survives_restart 1
-check 'the service files are at the documented path' on 1 "cd $(doc_command docs/install.md '/opt/pipx/'); ls agent.yaml murmur.service"
+check 'the service files are at the documented path' on 1 "cd $(doc_command docs/packages.md '/opt/pipx/'); ls agent.yaml murmur.service"
 remove_hosts
 rm -rf "$folder"
 
@@ -46,6 +46,6 @@ image_with docker debian:bookworm-slim 'apt-get install docker.io'
 hosts docker --interactive --init --entrypoint sh
 start_in_background 1 'dockerd --iptables=false --ip-forward=false --bridge=none --storage-driver vfs'
 within 60 on 1 'docker info' >/dev/null 2>&1 || on 1 'tail log'
-in=/release check 'Docker loads the image, with its health check' on 1 "$(doc_command docs/install.md 'podman load' | sed s/podman/docker/)
+in=/release check 'Docker loads the image, with its health check' on 1 "$(doc_command docs/packages.md 'podman load' | sed s/podman/docker/)
   docker inspect --format '{{.Config.Healthcheck.Test}}' localhost/murmur:0.14.0 | grep MURMUR_HEALTH_FILE"
 print_summary

@@ -148,8 +148,8 @@ add_three_nodes() {
 replace_a_node() {
   kill -KILL "$(cat "$WORK/db4/pid")"
   within $LIMIT on 1 'murmur status | grep ^DN'
-  start_by_hand 8 "$(doc_command docs/replace.md 'murmur agent --name db8')"
-  on 1 "$(doc_command docs/replace.md 'murmur wait --normal')"
+  start_by_hand 8 "$(doc_command docs/nodes.md 'murmur agent --name db8')"
+  on 1 "$(doc_command docs/nodes.md 'murmur wait --normal db8')"
   members=(1 2 3 5 6 7 8)
 }
 

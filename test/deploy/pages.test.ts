@@ -19,6 +19,7 @@ const NOT_RUN: Readonly<Record<string, readonly string[]>> = {
     'npm test',
   ],
   'docs/install.md': [],
+  'docs/packages.md': [],
   'docs/postgresql.md': [],
   'docs/kubernetes.md': [],
 }

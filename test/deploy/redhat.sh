@@ -28,7 +28,7 @@ test_glibc() { # GLIBC
   remove_hosts
 }
 
-# AlmaLinux 8's glibc is the oldest that docs/install.md supports.
+# AlmaLinux 8's glibc is the oldest that docs/packages.md supports.
 podman image exists localhost/redhat-2.28 || { build_userland 2.28 7.5 && import_image redhat-2.28 "$root"; }
 test_glibc 2.28
 

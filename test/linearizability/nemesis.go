@@ -479,7 +479,7 @@ func (n *Nemesis) pickAgent(ephemeral bool) *Node {
 }
 
 // wipeDisk restarts a host with an empty data directory, as a new node that replaces the old one
-// (docs/replace.md).
+// (docs/nodes.md).
 func wipeDisk(n *Nemesis) func() {
 	victim := n.pickAgent(false)
 	if victim == nil || !n.tryBeginChange() {

@@ -108,7 +108,7 @@ export const DATA_FINDINGS = {
       fix: [
         'Remove that cause, for example by [making space](recovery.md#a-disk-is-filling-up). ' +
           'The node retries every 10 s, and resumes by itself',
-        "If the node's data is lost, [replace the node](replace.md#replace-a-dead-node)",
+        "If the node's data is lost, [replace the node](nodes.md#replace-a-dead-node)",
       ],
     },
   }),
@@ -205,7 +205,7 @@ export const DATA_FINDINGS = {
         'Look for disk errors in the system log, and for a cleanup job that deletes `*.log` ' +
         'files in the data directory.',
       fix: [
-        'If you change the disk, [replace the node](replace.md#replace-a-dead-node) with ' +
+        'If you change the disk, [replace the node](nodes.md#replace-a-dead-node) with ' +
           '`--replace`',
         'If the finding stays critical, see [Repair cannot ' +
           'finish](recovery.md#repair-cannot-finish)',
@@ -304,7 +304,7 @@ export const DATA_FINDINGS = {
         'node only with `murmur drain --if-safe --wait 600`.',
       check: 'Read its log, and run `df`, `df -i` and `dmesg`.',
       fix: [
-        'If you change the disk, [replace the node](replace.md#replace-a-dead-node) with ' +
+        'If you change the disk, [replace the node](nodes.md#replace-a-dead-node) with ' +
           '`--replace`',
       ],
     },

@@ -92,7 +92,7 @@ export const NODE_FINDINGS = {
       fix: [
         { do: 'start', nodes: ['n3'] },
         { do: 'reconnect', nodes: ['n3'], when: 'running' },
-        'If n3 is permanently lost, [start a replacement](replace.md#replace-a-dead-node) ' +
+        'If n3 is permanently lost, [start a replacement](nodes.md#replace-a-dead-node) ' +
           'with the same `--dc` and `--rack`: ' +
           '`murmur agent --replace n3 --join FILE --data-dir EMPTY-DIR`',
         'As a last resort, run `murmur remove n3`. Data stored only on n3 is lost, and n3 ' +

@@ -108,7 +108,7 @@ export const STORE_FINDINGS = {
       fix: [
         'Start the store with its data, not with a backup',
         'If the data is lost, stop the agent and [replace the ' +
-          'node](replace.md#replace-a-dead-node)',
+          'node](nodes.md#replace-a-dead-node)',
       ],
     },
   }),

@@ -394,8 +394,8 @@ test('reports and figures are self-contained and include their command', async (
   expect(figure).toMatch(/^<svg xmlns="http:\/\/www.w3.org\/2000\/svg"/)
 })
 
-test('every scenario has a section and a figure in docs/simulations.md', () => {
-  const page = readFileSync(join(root, 'docs/simulations.md'), 'utf8')
+test('every scenario has a section and a figure in docs/simulator-reference.md', () => {
+  const page = readFileSync(join(root, 'docs/simulator-reference.md'), 'utf8')
   for (const { name, options } of namedScenarios) {
     expect(page).toContain(`## ${name}`)
     expect(page).toContain(`](figures/${name}.svg)`)
