@@ -55,8 +55,8 @@ END
 # install_host NUMBER: leaves the host as the package does.
 install_host() {
   create_host "$1"
-  on "$1" "$(doc_command docs/install.md 'useradd')
-    $(doc_command docs/install.md 'install -D -m 644'); $(doc_command docs/install.md 'install -m 644')"
+  on "$1" "$(doc_command docs/packages.md 'useradd')
+    $(doc_command docs/packages.md 'install -D -m 644'); $(doc_command docs/packages.md 'install -m 644')"
 }
 
 list_new_host() { # NUMBER RACK

@@ -31,7 +31,7 @@ join_with_token() {
 check 'three agents form a ring with the join token of the first' join_with_token
 install_services_manually() {
   local unit
-  unit="$(doc_command docs/install.md 'useradd'); $(doc_command docs/install.md 'install -D -m 644'); $(doc_command docs/install.md 'install -m 644')"
+  unit="$(doc_command docs/packages.md 'useradd'); $(doc_command docs/packages.md 'install -D -m 644'); $(doc_command docs/packages.md 'install -m 644')"
   in=/opt/murmur-0.14.0-linux-x64/share on 2 "$unit" || return
   in=/opt/murmuration/share/murmuration on 3 "$unit" || return
   on 1 "$(doc_command docs/install.md 'murmur cluster join-token --first')" || return

@@ -5,8 +5,8 @@
 
 # install_service NUMBER: needs the file join on the host. Racks r1 to r3 are filled in turn.
 install_service() {
-  on "$1" "$(doc_command docs/install.md 'useradd')
-    $(doc_command docs/install.md 'install -D -m 644'); $(doc_command docs/install.md 'install -m 644')
+  on "$1" "$(doc_command docs/packages.md 'useradd')
+    $(doc_command docs/packages.md 'install -D -m 644'); $(doc_command docs/packages.md 'install -m 644')
     echo 'rack: r$((($1 - 1) % 3 + 1))' >>/etc/murmur/agent.yaml"
   [ -z "${settings:-}" ] || on "$1" "echo '$settings' >>/etc/murmur/agent.yaml"
   [ ! -e "$(home "$1")/tokens" ] || install_tokens "$1"

@@ -91,7 +91,7 @@ describeIfAvailable('a .deb on a bare Debian 12', () => {
       const page = readFileSync('docs/install.md', 'utf8')
       const [, part = ''] = /\n## Run as a systemd service\n([^]*?)\n## /.exec(page) ?? []
       const lines = [...part.matchAll(/^ {4}(.*)$/gm)].map(([, line = '']) => line)
-      const [code = '', ...rest] = lines.filter((line) => !/useradd|-m 644/.test(line))
+      const [code = '', ...rest] = lines
       const first = code.replace(/--first \S+/, '--first 127.0.0.1:7946')
       expect(runOnHost(`dpkg --install murmur_1.0.0_amd64.deb`)).toMatch(/\n0$/)
       expect(runOnHost(['set -e', first, ...rest].join('\n'))).toMatch(/\n0$/)
