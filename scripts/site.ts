@@ -95,7 +95,9 @@ function stagePages(chapters: readonly string[], folder: string): string[] {
 /** @param unsearched pages that would crowd the manual out of the results */
 function formatConfiguration(unsearched: readonly string[]) {
   const [css = '', script = ''] = THEME.map((path) => posix.basename(path))
-  const excluded = [...unsearched, 'CHANGELOG.md'].map((page) => `"${page}" = { enable = false }`)
+  const excluded = [...unsearched, 'CHANGELOG.md', 'docs/older-releases.md'].map(
+    (page) => `"${page}" = { enable = false }`,
+  )
   return `[book]
 title = "Murmuration"
 language = "en"

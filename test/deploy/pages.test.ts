@@ -36,10 +36,10 @@ const calls = [
   ...chartCalls.map(([call, prefix]) => [call, 'docs/kubernetes.md', prefix]),
 ]
 
-test('the changelog has the commands that the deployment test scripts take from it', () => {
-  const text = read('CHANGELOG.md')
+test('the page on older releases has the commands that the deployment test scripts take from it', () => {
+  const text = read('docs/older-releases.md')
   const prefixes = calls.flatMap(([, page, plain, quoted]) =>
-    page === 'CHANGELOG.md' ? [plain ?? quoted ?? ''] : [],
+    page === 'docs/older-releases.md' ? [plain ?? quoted ?? ''] : [],
   )
   expect(prefixes).not.toEqual([])
   expect(prefixes.filter((prefix) => !text.includes(`    ${prefix}`))).toEqual([])

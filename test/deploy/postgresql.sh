@@ -155,8 +155,8 @@ check 'the previously released patroni.yml admits any local user' use_released_c
 require_authentication() {
   for i in 1 2 3; do
     on $i "sed -i 's/^restapi:/&\n  authentication: { username: patroni, password: secret }/' /etc/patroni/config.yml
-      $(doc_command CHANGELOG.md "sed -i '/^local/")
-      $(doc_command CHANGELOG.md 'patronictl -c /etc/patroni/config.yml reload' | sed s/pg1/pg$i/)" &&
+      $(doc_command docs/older-releases.md "sed -i '/^local/")
+      $(doc_command docs/older-releases.md 'patronictl -c /etc/patroni/config.yml reload' | sed s/pg1/pg$i/)" &&
       within 60 eval "{ connect_as_nobody $i 2>&1 || true; } | grep 'Peer authentication failed'" || return
   done
   write && switchover

@@ -17,6 +17,7 @@ import type { Command } from 'commander'
 import { bootstrapRing, hostIdFor } from '../cluster/fixture.ts'
 import { listHeadingAnchors } from '../harness/headings.ts'
 import { readSources } from '../harness/sources.ts'
+import { RELEASES } from '../released/fixtures.ts'
 import { FakeContext } from '../cli/fake-context.ts'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
@@ -229,6 +230,21 @@ test('docs/SUMMARY.md lists every page of the manual', () => {
   const summary = read('docs/SUMMARY.md')
   const names = readdirSync(join(root, 'docs')).filter((name) => name.endsWith('.md'))
   expect(names.filter((name) => !summary.includes(`](${name})`))).toEqual(['SUMMARY.md'])
+})
+
+test('the changelog holds only the present release', () => {
+  const { version } = JSON.parse(read('package.json')) as { version: string }
+  expect(read('CHANGELOG.md').match(/^## .*/gm)).toEqual([`## ${version}`])
+})
+
+test('docs/older-releases.md has the commit and the feature level of every release', () => {
+  const rows = read('docs/older-releases.md').matchAll(/^\| 0\.[^|]+\| (`[^|]+) \| ([\d, ]+) \|/gm)
+  const listed = [...rows].flatMap(([, commits = '', levels = '']) =>
+    commits.split(', ').map((commit, i) => [commit.slice(1, 8), Number(levels.split(', ')[i])]),
+  )
+  expect(listed.toReversed()).toEqual(
+    RELEASES.map(({ build, level }) => [build.slice(0, 7), level]),
+  )
 })
 
 test('docs/runbook.md has the commands that agents advise for nodes that are down, in order', () => {
