@@ -4,6 +4,8 @@
  */
 import { describe, expect, jest, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { agentSettings, MAIN_KEYS } from '../../src/agent/configuration/settings.ts'
+import { flagName } from '../../src/base/settings.ts'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
 import { addForeignCommands, MurmurProgram } from '../../src/cli/foreign-commands.ts'
 import { FOREIGN_COMMANDS } from '../../src/cli/foreign-equivalents.ts'
@@ -409,16 +411,23 @@ describe('help and version', () => {
     }
   })
 
-  test('agent --help lists the common settings, and --help-all the rest', async () => {
-    const short = await runCommand(['agent', '--help'])
-    expect(short.out).toContain('--data-dir <DIR>')
-    expect(short.out).toContain('--profile <lan|calm|wan>')
+  test('agent --help leads with examples and the main settings, and --help-all has every flag', async () => {
+    const listFlags = (help: string) => help.match(/(?<=^ {2})--[\w-]+/gm)
+    const { out: short } = await runCommand(['agent', '--help'])
+    const main = [...MAIN_KEYS.map(flagName), '--config', '--check', '--help-all']
+    expect(listFlags(short)).toEqual(main)
+    expect(short.split('  --name <NAME>')[0]).toMatch(/agent .*--new[^]*agent .*--join/)
+
+    const { code, out: long } = await runCommand(['agent', '--help-all'])
+    expect(code).toBe(0)
+    expect(listFlags(long)?.slice(0, main.length)).toEqual(main)
+    expect(listFlags(long)).toEqual(
+      expect.arrayContaining(Object.keys(agentSettings).map(flagName)),
+    )
+    expect(long).toContain('--profile <lan|calm|wan>')
+    expect(long).toContain('--probe-period <ms>')
     // Normalize whitespace, because the help text is wrapped.
-    expect(short.out.replace(/\s+/g, ' ')).toContain('(0 to 1024 tokens; default 16)')
-    expect(short.out).not.toContain('--probe-period')
-    const long = await runCommand(['agent', '--help-all'])
-    expect(long.code).toBe(0)
-    expect(long.out).toContain('--probe-period <ms>')
+    expect(long.replace(/\s+/g, ' ')).toContain('(0 to 1024 tokens; default 16)')
   })
 
   test('version prints the bare version on stdout and the feature level on stderr', async () => {

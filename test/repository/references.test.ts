@@ -54,7 +54,8 @@ test('the section of each command in docs/cli.md has the examples of its help', 
   const listExamples = (command: Command, name: string): { name: string; line: string }[] => {
     const start = context.out.text.length
     command.outputHelp()
-    const [, examples = ''] = context.out.text.slice(start).split(/^Examples?:$/m)
+    const [, rest = ''] = context.out.text.slice(start).split(/^Examples?:$/m)
+    const [examples = ''] = rest.split(/^\S.*:$/m)
     return [
       ...(examples.match(/\S.*/g) ?? []).map((line) => ({ name, line })),
       ...command.commands.flatMap((each) => listExamples(each, `${name} ${each.name()}`)),
