@@ -7,6 +7,7 @@ import { followJoin } from '../../src/features/local-cluster/cli/join-events.ts'
 import { StepTracker, type ChangeSteps } from '../../src/features/common/cli/change-steps.ts'
 import { trackChanges } from '../../src/features/local-cluster/cli/change-panel.ts'
 import { requireLocalAgent } from '../../src/features/local-cluster/cli/cluster.ts'
+import { SAMPLE_DESCRIPTION } from '../../src/features/local-cluster/cli/sample-data.ts'
 import { readLocalState } from '../../src/cli/client/local-cluster-state.ts'
 import { TEST_TIMEOUT_MS, until } from '../harness/until.ts'
 
@@ -52,6 +53,36 @@ test('npm start agrees on a ring with sample rows, and a second run resumes the 
   expect(await npmStart()).toContain('ring --draw')
   expect(await waitForHealthyRing()).toBe(clusterId)
   expect(await readSampleRow()).toBe(row)
+})
+
+test('without a terminal, npm start shows the ring with its keyspace, and then no raw event', async () => {
+  const flags = ['--dir', cluster.dir, '--base-port', String(await freeBasePort()), '-n', '3']
+  const child = spawn(process.execPath, ['scripts/start.ts', ...flags])
+  const ended = waitForExit(child)
+  let output = ''
+  child.stdout.on('data', (chunk) => (output += String(chunk)))
+  try {
+    await until(() => output.includes('Dashboard:'), 'the hints')
+    expect(output.indexOf(SAMPLE_DESCRIPTION)).toBeGreaterThan(0)
+    expect(output.indexOf(SAMPLE_DESCRIPTION)).toBeLessThan(output.indexOf('Datacenter:'))
+    // The watch begins after the hints, so change the ring until it reports a change.
+    let value = 0
+    await until(async () => {
+      await cluster.runInProcess(
+        'keyspace',
+        'create',
+        `k${++value}`,
+        '--replication',
+        '1',
+        '--wait',
+      )
+      return /keyspace k\d+ created/.test(output)
+    }, 'a line about a change')
+  } finally {
+    child.kill('SIGINT')
+    await ended
+  }
+  expect(output).not.toMatch(/\bring\.[a-z]+ |[\da-f]{16}/)
 })
 
 test('a join after npm start reports its steps, the bytes that each node gave, and the votes for each epoch', async () => {

@@ -12,7 +12,7 @@ import { parseApiUrl } from '../../../cli/client/api.ts'
 import { rejectFormerFlags } from '../../../cli/former-flags.ts'
 import { createCommandStyle, renderEventAdvice } from '../../../cli/client/command-style.ts'
 import { ensureKeyring } from '../../security/cli/keyring-commands.ts'
-import { formatEventLine } from '../../../cli/layout/event.ts'
+import { formatEventLine, formatEventSentence } from '../../../cli/layout/event.ts'
 import { renderLiveView } from '../../../cli/layout/live-view.ts'
 import { formatStatusForOutput } from '../../../cli/layout/fitted-status.ts'
 import {
@@ -87,7 +87,7 @@ export class LocalUp {
   private readonly force = new AbortController()
   private shouldBootstrap = false
   private readonly changes = new StepTracker()
-  /** Resolves to a line that reports the outcome. Only --detach waits for it before it goes on. */
+  /** Resolves to a line that reports the outcome. The live view does not wait for it. */
   private writingSample: Promise<string | undefined> = Promise.resolve(undefined)
 
   /**
@@ -159,15 +159,9 @@ export class LocalUp {
   ): Promise<void> {
     this.print(formatStartingMessage(agents))
     const { dir, stop, print } = this
-    let status = this.shouldBootstrap
-      ? await this.waitForStart(agents, print)
+    const status = this.shouldBootstrap
+      ? await this.waitForSample(await this.waitForStart(agents, print))
       : await waitForStableCluster(dir, agents, stop.signal, expectBootstrap, print)
-    // A script may read the rows as soon as this command returns.
-    const hasNewRows = (await this.writingSample) !== undefined
-    if (hasNewRows)
-      status = await waitForStableCluster(dir, listActiveAgents(dir), stop.signal, true, print)
-    await this.printSampleOutcome()
-    if (hasNewRows) this.print(LOAD_NOTE)
     if (status === undefined) this.print('Stopped waiting; the agents keep running.')
     else this.print(this.renderStatus(status))
     this.print(['', ...this.formatHints(status, true)].join('\n'))
@@ -193,6 +187,21 @@ export class LocalUp {
     return stable
   }
 
+  /**
+   * Waits for the sample rows, because a script may read them as soon as the status is printed.
+   * @returns the status with their keyspace, or `status` if no rows were written
+   */
+  private async waitForSample(
+    status: ClusterStatus | undefined,
+  ): Promise<ClusterStatus | undefined> {
+    const { dir, stop, print } = this
+    const outcome = await this.writingSample
+    if (outcome === undefined) return status
+    const stable = await waitForStableCluster(dir, listActiveAgents(dir), stop.signal, true, print)
+    print(`${outcome}\n${LOAD_NOTE}`)
+    return stable
+  }
+
   private get sample(): LocalState['sample'] {
     return readLocalState(this.dir)?.sample
   }
@@ -207,11 +216,6 @@ export class LocalUp {
     } catch (error) {
       return `The sample rows are incomplete until the next start. ${errorMessage(error)}`
     }
-  }
-
-  private async printSampleOutcome(): Promise<void> {
-    const outcome = await this.writingSample
-    if (outcome !== undefined) this.print(outcome)
   }
 
   /** Without --detach: shows the cluster until it is time to stop, then stops it. */
@@ -269,7 +273,8 @@ export class LocalUp {
     } finally {
       screen.close()
     }
-    await this.printSampleOutcome()
+    const outcome = await this.writingSample
+    if (outcome !== undefined) this.print(outcome)
     return last
   }
 
@@ -300,23 +305,26 @@ export class LocalUp {
 
   /**
    * Prints the status once the cluster has formed, then a line for each event.
+   * @param isWatching whether this replaces the live view, and so has its hints and its sentences
    * @returns the last observed state
    */
   private async printLines(
     agents: readonly LocalAgent[],
-    showHints: boolean,
+    isWatching: boolean,
   ): Promise<WatchedCluster> {
     this.print(formatStartingMessage(agents))
-    const status = await this.waitForStart(agents, this.print)
+    const status = await this.waitForSample(await this.waitForStart(agents, this.print))
     if (status !== undefined) this.print(this.renderStatus(status))
-    if (status !== undefined && showHints) this.print(['', ...this.formatHints(status)].join('\n'))
+    if (status !== undefined && isWatching) this.print(['', ...this.formatHints(status)].join('\n'))
+    const format = isWatching ? formatEventSentence : formatEventLine
     let last = UNKNOWN_CLUSTER
-    const watching = watchCluster({
+    await watchCluster({
       ...this.createWatchOptions((cluster) => void (last = cluster)),
-      onEvent: (event) =>
-        this.print(formatEventLine(renderEventAdvice(event, this.style), this.colours)),
+      onEvent: (event) => {
+        const line = format(renderEventAdvice(event, this.style), this.colours)
+        if (line !== undefined) this.print(line)
+      },
     })
-    await Promise.all([watching, this.printSampleOutcome()])
     return last
   }
 
