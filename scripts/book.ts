@@ -1,6 +1,6 @@
 /**
  * `npm run book` builds the book into dist/book with mdBook, and makes an EPUB and a PDF of it.
- * `npm run book:serve` serves it on port 3000 and rebuilds on changes.
+ * `npm run book:serve` serves it and rebuilds on changes. Arguments such as `--port` go to mdBook.
  */
 import { spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
@@ -37,7 +37,7 @@ async function serve() {
   if (program === null) return 1
   await bundleFigures()
   await bundleExerciseWorker()
-  const args = ['serve', root, '--port', '3000', ...process.argv.slice(3)]
+  const args = ['serve', root, ...process.argv.slice(3)]
   // mdBook empties its output folder, and dist/book may hold the EPUB and the PDF.
   const env = { MDBOOK_BUILD__BUILD_DIR: resolve(root, 'dist/book-preview'), ...process.env }
   return spawnSync(program, args, { stdio: 'inherit', env }).status ?? 1
