@@ -1,6 +1,6 @@
 // What mdBook's pages lack for those who use a keyboard or listen: places that scroll can be reached,
 // the bar at the top is a landmark with real buttons, a link skips the contents, the match of a search
-// is unfolded, and files that the text names are links.
+// is unfolded, any word can be searched for, and files that the text names are links.
 ;(() => {
   const scrollable = (element) =>
     element.scrollWidth > element.clientWidth || element.scrollHeight > element.clientHeight
@@ -40,6 +40,16 @@
       seen.add(word)
     }
   }
+
+  // mdBook searches only after a key is released, so not for a symbol that is pasted or picked.
+  document
+    .getElementById('mdbook-searchbar')
+    .addEventListener('input', ({ target }) => target.dispatchEvent(new KeyboardEvent('keyup')))
+
+  // The index has only ASCII words, and the text spells φ out.
+  const { trimmer, Pipeline } = window.elasticlunr
+  const spellOut = (word) => trimmer(word.replace(/[φϕ]/, 'phi'))
+  Pipeline.registeredFunctions.trimmer = Object.assign(spellOut, { label: 'trimmer' })
 
   const bar = document.getElementById('mdbook-menu-bar')
   if (bar !== null) bar.setAttribute('role', 'banner')

@@ -232,6 +232,27 @@ describeIfAvailable(
       )
     })
 
+    test.each([
+      { term: 'φ', isFound: true },
+      { term: '→', isFound: false },
+    ])('a search for $term has a legible outcome in dark mode', async ({ term, isFound }) => {
+      const page = await newPage()
+      await page.addInitScript(`localStorage.setItem('mdbook-theme', 'navy')`)
+      await page.goto(`${baseUrl}/index.html`)
+      await page.keyboard.press('s')
+      await page.locator('#mdbook-searchbar').fill('gossip')
+      await page.locator('#mdbook-searchresults li').first().waitFor()
+      await page.locator('#mdbook-searchbar').fill(term)
+      await page.locator('#mdbook-searchresults-header', { hasText: term }).waitFor()
+      expect((await page.locator('#mdbook-searchresults li').count()) > 0).toBe(isFound)
+      await page.evaluate(axe)
+      const faint = await page.evaluate(`axe
+        .run('.menu-title, #mdbook-searchresults-header', { runOnly: 'color-contrast-enhanced' })
+        .then(({ violations }) => violations.flatMap(({ nodes }) => nodes.map(({ html }) => html)))`)
+      expect(faint).toEqual([])
+      await page.close()
+    })
+
     test('the epidemic figure spreads an infection to all live nodes', async () => {
       const page = await newPage()
       await page.clock.install()
