@@ -8,6 +8,7 @@ import { nextTick } from 'node:process'
 export class VirtualPromises {
   /** One per host, in the order of their steps; bounded by the hosts. */
   private pendingFlushes: { readonly host: string; readonly flush: () => void }[] = []
+  private hasDrained = false
 
   /**
    * Marks a host as having async code that can resume.
@@ -27,6 +28,10 @@ export class VirtualPromises {
   }
 
   private async drainAll(): Promise<void> {
+    // A run may start from an event, after which Node.js would run the tick before the microtasks.
+    // Every later call follows an `await`.
+    if (!this.hasDrained) await Promise.resolve()
+    this.hasDrained = true
     while (this.pendingFlushes.length > 0) {
       const all = this.pendingFlushes
       this.pendingFlushes = []
