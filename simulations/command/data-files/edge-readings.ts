@@ -81,6 +81,8 @@ function isTidy({ first: { cells }, columns }: Reading, isNode: IsNode): boolean
 function isPlainTsv({ readings, misfit, isLinked }: Table): boolean {
   const hasSpaces = ({ distinct }: Column) => distinct.values().some((cell) => cell.includes(' '))
   if (readings[0]?.separator !== 'tab' || misfit !== undefined) return false
+  // Tabs that indent or align the nodes leave empty cells.
+  if (readings[0].columns.some(({ cells }) => cells[0] === '')) return false
   return isLinked || !readings.some(({ columns }) => columns.some(hasSpaces))
 }
 

@@ -135,6 +135,8 @@ test.each<[string, typeof ALL_NAMES, string, (a: string, b: string, row: number)
   ['write.table', ALL_NAMES, '"V1" "V2"\n', (a, b, i) => `"${i + 1}" ${r(a)} ${r(b)}`],
   ['CAIDA', [String], '# source: topology\n', (a, b, i) => `${a}|${b}|${-(i % 2)}`],
   ['a spreadsheet', OTHER_NAMES.slice(0, 5), '', (a, b) => `${a}\t${b}`],
+  ['an editor that aligns with tabs', SIMPLE_NAMES, '', (a, b) => `${a}\t\t${b}`],
+  ['an editor that indents with a tab', SIMPLE_NAMES, '', (a, b) => `\t${a}\t${b}`],
   ['a German spreadsheet', [String, word], '', (a, b) => `${a};${b};0,5`],
 ])('what %s writes is read', (_, names, head, write) => {
   for (const [seed, name] of names.entries()) {
