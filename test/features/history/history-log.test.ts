@@ -1,7 +1,7 @@
 /** Tests one agent's history on a real disk, without one, and on one that fails. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { appendFileSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { appendFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Scope } from '../../../src/agent/system/scope.ts'
@@ -18,6 +18,7 @@ import { fitToBudget } from '../../../src/features/history/core/excerpt.ts'
 import { VirtualTime } from '../../harness/virtual-time.ts'
 
 const STARTED_AT = 1000
+const NOW = 9000
 const SEGMENT_BYTES = 16_384
 const EVERYTHING = { since: 0, until: Infinity, topics: TOPICS, subjects: [], mentions: [] }
 
@@ -35,7 +36,8 @@ function createEntry(time: number, event: string, name = 'n1') {
 
 function openFiles({ hostId = 'self', reserveBytes = 0 } = {}): HistoryFiles {
   const sizes = { reserveBytes, segmentBytes: SEGMENT_BYTES }
-  return new HistoryFiles({ directory, hostId, startedAt: STARTED_AT, ...sizes })
+  const times = { startedAt: STARTED_AT, wall: () => NOW }
+  return new HistoryFiles({ directory, hostId, ...times, ...sizes })
 }
 
 function openLog(files: Pick<HistoryFiles, 'append' | 'read'> | undefined) {
@@ -83,6 +85,31 @@ test("another host ID's history is neither told nor kept", async () => {
   expect((await present.read()).entries).toEqual([])
   present.log.add('runs', createEntry(3000, 'agent.ready'))
   expect((await present.flush()).entries).toHaveLength(1)
+})
+
+test.each([
+  { path: 'history', others: ['history'] },
+  { path: 'history/orders.csv', others: ['history', 'history/orders.csv'] },
+])("an application's $path in the data directory is left alone", async ({ path, others }) => {
+  mkdirSync(join(base, path, '..'), { recursive: true })
+  appendFileSync(join(base, path), 'orders')
+  const { log, flush } = openLog(openFiles())
+  log.add('runs', createEntry(2000, 'agent.ready'))
+  expect((await flush()).entries).toHaveLength(1)
+  expect(readdirSync(base, { recursive: true })).toEqual(others)
+  expect(statSync(join(base, path)).isFile()).toBe(true)
+})
+
+test('a history that is deleted under a running agent begins anew, and says so', async () => {
+  const { log, flush, read } = openLog(openFiles())
+  log.add('members', createEntry(2000, 'member.down'))
+  await flush()
+  rmSync(directory, { recursive: true })
+  expect(await read()).toMatchObject({ entries: [], begins: NOW })
+  log.add('members', createEntry(NOW + 1, 'member.up'))
+  await flush()
+  const stored = await openLog(openFiles()).read()
+  expect(stored).toMatchObject({ entries: [{ event: 'member.up' }], begins: NOW })
 })
 
 test.each([

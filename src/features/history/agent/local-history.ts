@@ -36,7 +36,8 @@ export class LocalHistory {
   constructor(host: Host) {
     const { clock, scope, node } = host
     const { ephemeral, dataDir, minFreeDisk } = host.configuration
-    const startedAt = Math.floor(clock.wall())
+    const wall = (): number => clock.wall()
+    const startedAt = Math.floor(wall())
     const directory = join(dataDir, 'history')
     const reserveBytes = minFreeDisk * MIB
     this.host = host
@@ -50,7 +51,7 @@ export class LocalHistory {
       startedAt,
       files: ephemeral
         ? undefined
-        : new HistoryFiles({ directory, hostId: node.self, startedAt, reserveBytes }),
+        : new HistoryFiles({ directory, hostId: node.self, startedAt, wall, reserveBytes }),
       describeGap: (until) => this.recorder.createEntry(until, 'history.gap'),
     })
   }
