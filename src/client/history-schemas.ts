@@ -24,7 +24,10 @@ const absentMember = v.looseObject({
 const occurrenceFields = {
   time: described(timestamp, 'When the first agent recorded it.'),
   event: described(v.string(), 'The [kind of entry](history.md#what-is-kept).'),
-  detail: described(v.optional(v.string()), 'A code, or the epoch and reasons of a ring change.'),
+  detail: described(
+    v.optional(v.string()),
+    'A code, `SETTING=VALUE`, or the epoch and reasons of a ring change.',
+  ),
   millis: described(
     v.optional(v.number()),
     'The length of a stall or a suspicion, or the size of a clock step.',

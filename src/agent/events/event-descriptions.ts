@@ -106,6 +106,10 @@ export const EVENT_DESCRIPTIONS: {
     meaning: 'The agent has started',
     fields: { address: '', api: '', generation: '', pid: '', millis: '' },
   },
+  'agent.configured': {
+    meaning: 'A setting of this agent has changed, until it restarts',
+    fields: { setting: '', value: '' },
+  },
   'agent.stopping': {
     meaning: 'The agent begins to stop',
     fields: { how: '`leave`, `drain` or `now`' },

@@ -205,6 +205,7 @@ export const EVENT_DEFINITIONS = {
     readonly pid: number
     readonly millis: number
   }>('info'),
+  'agent.configured': agentEvent<{ readonly setting: string; readonly value: string }>('info'),
   'agent.stopping': agentEvent<{ readonly how: 'leave' | 'drain' | 'now' }>('info'),
   'agent.stopped': agentEvent<{ readonly how: 'leave' | 'drain' | 'now' }>('info'),
   'operator.acted': agentEvent<{

@@ -49,13 +49,17 @@ export function createAgentSources(
     heldLocks: () => findHook('getHeldLocks')?.() ?? { count: 0, names: [] },
     fetchHighestToken: () => findHook('fetchHighestToken')?.() ?? Promise.resolve(0),
     log,
-    settings: new LiveSettings(initialSettings, {
-      logLevel: log.level && ((level) => (log.level = level)),
-      streamThroughput:
-        configuration.kv || configuration.externalData
-          ? (rate) => findHook('dataPlane')?.setStreamingRate(rate)
-          : undefined,
-    }),
+    settings: new LiveSettings(
+      initialSettings,
+      {
+        logLevel: log.level && ((level) => (log.level = level)),
+        streamThroughput:
+          configuration.kv || configuration.externalData
+            ? (rate) => findHook('dataPlane')?.setStreamingRate(rate)
+            : undefined,
+      },
+      (change) => emit('agent.configured', change),
+    ),
     streams: configuration.apiStreams,
     dataPlane: () => findHook('dataPlane'),
     traffic: () => getSurroundings().traffic(),

@@ -143,6 +143,22 @@ test("it keeps ring changes and the codes of findings, but no setting's value or
   expect(stored.join()).not.toContain('secret')
 })
 
+test("a change of one agent's setting is recorded, and a refused one is not", async () => {
+  const agent = await start('n1', { kv: true })
+  for (const args of [
+    ['set', 'streamThroughput', '8'],
+    ['set', 'streamThroughput', 'fast'],
+    ['reset', 'streamThroughput'],
+  ])
+    await murmur(agent, 'config', ...args, '--node', 'n1')
+  const { items } = await readHistory(agent, 'n1')
+  const { streamThroughput } = (agent as unknown as Host).configuration
+  expect(items.filter(({ event }) => event === 'agent.configured')).toMatchObject([
+    { node: 'n1', detail: 'streamThroughput=8' },
+    { node: 'n1', detail: `streamThroughput=${streamThroughput}` },
+  ])
+})
+
 test('a new node does not report the last ring change as if it happened on its arrival', async () => {
   const n1 = await start('n1', { expect: 1 })
   await untilRing(n1)

@@ -99,7 +99,9 @@ export class HistoryRecorder {
     }
   }
 
-  handleAgentEvent({ event, details: { how } }: EmittedEvent): void {
+  handleAgentEvent({ event, details: { how, setting, value } }: EmittedEvent): void {
+    if (event === 'agent.configured' && typeof setting === 'string' && typeof value === 'string')
+      this.record('findings', event, { detail: `${setting}=${value}` })
     if (event === 'agent.stopping' && typeof how === 'string')
       this.record('runs', event, { detail: how })
   }

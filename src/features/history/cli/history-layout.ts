@@ -19,6 +19,7 @@ const PHRASES = new Map<string, (detail: string, millis: number) => string>([
   ['member.removed', (as) => `was ${as}`],
   ['node.stalled', (_, millis) => `stalled for ${formatElapsed(millis)}`],
   ['agent.ready', () => 'started'],
+  ['agent.configured', (change) => `set ${change} for this run`],
   ['agent.stopping', (how) => `stopped (${how})`],
   ['self.reborn', () => 'rejoined with a new generation'],
   ['self.banned', (as) => `learned that it was ${as}`],

@@ -10,7 +10,7 @@ export interface RecordedEntry {
   /** The node that it is about. Both fields are empty if it is about the whole ring. */
   readonly hostId: HostId
   readonly name: string
-  /** A code, or the reasons of a ring change. */
+  /** A code, a setting of the agent with its value, or the reasons of a ring change. */
   readonly detail: string
   /** The length of a stall or a suspicion, or the size of a clock step. Otherwise 0. */
   readonly millis: Millis
