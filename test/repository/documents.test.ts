@@ -247,6 +247,15 @@ test('docs/older-releases.md has the commit and the feature level of every relea
   )
 })
 
+test('the manual has at most nine pages and 12,000 words', () => {
+  const [, part = ''] = /^# Manual\n([^]*?)^# /m.exec(read('docs/SUMMARY.md')) ?? []
+  const pages = part.match(/(?<=\]\()[^)]+/g) ?? []
+  const tokens = pages.flatMap((name) => read(`docs/${name}`).split(/\s+/))
+  expect(pages).toContain('tour.md')
+  expect(pages.length).toBeLessThanOrEqual(9)
+  expect(tokens.filter((token) => /\w/.test(token)).length).toBeLessThanOrEqual(12_000)
+})
+
 test('docs/runbook.md has the commands that agents advise for nodes that are down, in order', () => {
   const page = read('docs/runbook.md')
   const sectionText = (code: string): string => {
