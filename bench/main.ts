@@ -1,5 +1,5 @@
 /**
- * `npm run bench [-- PART...]`: measures the figures of docs/benchmarks.md, and saves them in
+ * `npm run bench [-- PART...]`: measures the published figures, and saves them in
  * bench/results. Without a PART, all parts run. bench/README.md lists the parts and what they need.
  */
 import { PartRun } from './publish/part-run.ts'

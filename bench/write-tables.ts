@@ -1,4 +1,4 @@
-/** Writes the tables of docs/benchmarks.md and the README from bench/results. */
+/** Writes the tables of docs/benchmarks.md, bench/README.md and the README from bench/results. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { errorMessage } from '../src/base/error-details.ts'
 import { fillTables, PAGES } from './publish/pages.ts'

@@ -3,7 +3,7 @@ import { assertDefined } from '../../src/base/assert.ts'
 import type { Results } from './results.ts'
 import { TABLES, type Table } from './tables.ts'
 
-export const PAGES = ['docs/benchmarks.md', 'README.md']
+export const PAGES = ['docs/benchmarks.md', 'bench/README.md', 'README.md']
 
 export function fillTables(page: string, results: Results): string {
   return page.replace(/^<!-- bench:(\S+) -->\n(?:\n(?:\|.*\n)+)?/gm, (_, name: string) => {

@@ -1,4 +1,4 @@
-/** Asserts the shape of the failure detector's trade-off, which docs/benchmarks.md tabulates. */
+/** Asserts the shape of the failure detector's trade-off, which bench/README.md tabulates. */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.ts'
 import { getOrCompute } from '../../src/base/cache.ts'
