@@ -4,7 +4,6 @@ import type { RecordOf } from './records.ts'
 import type { Results } from './results.ts'
 
 export function balance(results: Results): string[][] {
-  const commit = results.parts.get('balance')?.build.commit ?? NOT_MEASURED
   const records = (['default', 'tight'] as const).map((settings) =>
     results.find('balance', 'balance', { settings }),
   )
@@ -14,11 +13,7 @@ export function balance(results: Results): string[][] {
   ]
   const formatExcess = (imbalance: number): string => formatNumber(100 * (imbalance - 1), ' %')
   return [
-    [
-      `${formatCount(records[0]?.changes)} changes, commit ${commit}`,
-      'Default settings',
-      'Settings for 2 %',
-    ],
+    [`${formatCount(records[0]?.changes)} changes`, 'Default settings', 'Settings for 2 %'],
     row('The fullest node above its fair share, median', (it) => formatExcess(it.medianImbalance)),
     row('The same, worst case', (it) => formatExcess(it.worstImbalance)),
     row('Data moved ÷ minimum', (it) => it.movedRatio.toFixed(2)),

@@ -15,8 +15,7 @@ const STEP_TITLES: Record<Step['step'], string> = {
 }
 
 export function fullRing(results: Results, part: PartName): string[][] {
-  const commit = results.parts.get(part)?.build.commit
-  if (commit === undefined)
+  if (!results.parts.has(part))
     return [
       ['Part', 'Result'],
       [`\`${part}\``, NOT_MEASURED],
@@ -30,7 +29,7 @@ export function fullRing(results: Results, part: PartName): string[][] {
   const size = formatNumber(steps[0]?.mibPerNode, ' MiB per node')
   const rows = results.find(part, 'full-ring-rows', { system })
   return [
-    [`${size}, commit ${commit}`, ...FULL_RING_STEPS.map((step) => STEP_TITLES[step])],
+    [size, ...FULL_RING_STEPS.map((step) => STEP_TITLES[step])],
     row('Time, s', (step) => formatNumber(step.seconds)),
     row('CPU time, s', (step) => formatNumber(step.cpuSeconds)),
     row('Written, MiB', (step) => formatNumber(step.writtenMib)),

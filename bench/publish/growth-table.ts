@@ -24,9 +24,8 @@ export function listGrowthRows(records: readonly RecordOf<'growth'>[]): string[]
 }
 
 export function growth(results: Results): string[][] {
-  const commit = results.parts.get('growth')?.build.commit
   const records = results.list('growth', 'growth')
   const rows = listGrowthRows(records)
-  const title = `The worst of ${formatCount(rows.length)}${commit === undefined ? '' : `, commit ${commit}`}`
+  const title = `The worst of ${formatCount(rows.length)}`
   return [[title, 'Size', 'CPU time', 'Peak memory', 'Gap'], ...rows.slice(0, PUBLISHED_ROWS)]
 }

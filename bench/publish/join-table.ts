@@ -5,7 +5,6 @@ import { JOIN_CASES } from './records.ts'
 import type { Results } from './results.ts'
 
 export function joinBesideClients(results: Results): string[][] {
-  const commit = results.parts.get('join')?.build.commit
   const withoutClients = results.list('join', 'join', JOIN_CASES[0])
   const baseSeconds = median(withoutClients.map(({ seconds }) => seconds))
   const rows = JOIN_CASES.map((each) => {
@@ -19,6 +18,8 @@ export function joinBesideClients(results: Results): string[][] {
       latencies.length > 0 ? [formatSamples(latencies, ' ms'), formatCount(failed)] : ['', '']
     return [label, formatSamples(times, ' s'), (median(times) / baseSeconds).toFixed(2), ...clients]
   })
-  const title = `Limit and load${commit === undefined ? '' : `, commit ${commit}`}`
-  return [[title, 'Join', 'Relative to the first', '99th percentile', 'Failed requests'], ...rows]
+  return [
+    ['Limit and load', 'Join', 'Relative to the first', '99th percentile', 'Failed requests'],
+    ...rows,
+  ]
 }

@@ -8,8 +8,15 @@ export const PAGES = ['docs/benchmarks.md', 'bench/README.md', 'README.md']
 export function fillTables(page: string, results: Results): string {
   return page.replace(/^<!-- bench:(\S+) -->\n(?:\n(?:\|.*\n)+)?/gm, (_, name: string) => {
     const buildTable = assertDefined(TABLES[name], `a table named ${name}`)
-    return `<!-- bench:${name} -->\n\n${formatTable(buildTable(results))}`
+    const table = addCommit(buildTable(results), results.findOtherCommit(name))
+    return `<!-- bench:${name} -->\n\n${formatTable(table)}`
   })
+}
+
+function addCommit(table: Table, commit: string | undefined): Table {
+  if (commit === undefined) return table
+  const [[title = '', ...columns] = [], ...rows] = table
+  return [[`${title} (commit ${commit})`, ...columns], ...rows]
 }
 
 function formatTable([header = [], ...rows]: Table): string {

@@ -9,7 +9,7 @@ import { RECORDS, type RecordKind, type RecordOf } from './records.ts'
 export const RESULTS_FOLDER = 'bench/results'
 /**
  * These take too long to repeat with every other part, or depend only on the ring, the planner or the simulator.
- * Their tables name their own commit.
+ * Each has one table, which is named after it.
  */
 const SEPARATE_PARTS: readonly string[] = [
   'full-ring',
@@ -56,6 +56,12 @@ export class Results {
   /** The parts that must be of one build. */
   get commonParts(): ReadonlyMap<string, SavedPart> {
     return new Map([...this.parts].filter(([name]) => !SEPARATE_PARTS.includes(name)))
+  } /** Returns the commit of a part that was measured with another build than the common parts. */
+  findOtherCommit(name: string): string | undefined {
+    const part = this.parts.get(name)
+    const [common] = this.commonParts.values()
+    if (part === undefined || (common && describeBuild(common) === describeBuild(part))) return
+    return part.build.commit
   }
 
   /** @throws {Error} if the results were measured with other code than that of this hash */

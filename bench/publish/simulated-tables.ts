@@ -1,5 +1,5 @@
-/** The tables of `bench/simulated.ts`. Each names its own commit. */
-import { formatCount, formatNumber, NOT_MEASURED } from './cells.ts'
+/** The tables of `bench/simulated.ts`. */
+import { formatCount, formatNumber } from './cells.ts'
 import { HEAVY_LOSS_CASES, HEAVY_LOSS_PROTOCOLS, type RecordOf } from './records.ts'
 import type { Results } from './results.ts'
 import type { Table } from './tables.ts'
@@ -11,17 +11,10 @@ const NOISE_TITLES: Readonly<Record<string, string>> = {
 }
 
 export function noise(results: Results): Table {
-  const commit = results.parts.get('noise')?.build.commit ?? NOT_MEASURED
   const format = ({ falseDowns, margin }: RecordOf<'noise'>['phi']): string =>
     `${Math.round(falseDowns)} ± ${Math.round(margin)}`
   return [
-    [
-      `Noise, commit ${commit}`,
-      '`phiThreshold`',
-      'Detection',
-      'False downs with phi',
-      'With a fixed timeout',
-    ],
+    ['Noise', '`phiThreshold`', 'Detection', 'False downs with phi', 'With a fixed timeout'],
     ...results
       .list('noise', 'noise')
       .map(({ noise: name, phiThreshold, phi, fixed }) => [
@@ -35,7 +28,6 @@ export function noise(results: Results): Table {
 }
 
 export function heavyLoss(results: Results): Table {
-  const commit = results.parts.get('heavy-loss')?.build.commit ?? NOT_MEASURED
   const formatTime = (seconds: number | null): string =>
     seconds === null ? 'never' : formatNumber(seconds, ' s')
   const rows = HEAVY_LOSS_CASES.flatMap(({ nodes, rounds }) =>
@@ -51,8 +43,5 @@ export function heavyLoss(results: Results): Table {
         ]),
     ),
   )
-  return [
-    [`Protocol, commit ${commit}`, 'Nodes', 'Median', '99th percentile', 'Unfinished runs'],
-    ...rows,
-  ]
+  return [['Protocol', 'Nodes', 'Median', '99th percentile', 'Unfinished runs'], ...rows]
 }

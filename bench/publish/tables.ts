@@ -459,13 +459,8 @@ function ring(results: Results): Table {
   const row = acrossColumns(
     ['murmur', ...packages].map((system) => results.find('ring', 'ring', { system })),
   )
-  const commit = results.parts.get('ring')?.build.commit ?? NOT_MEASURED
   return [
-    [
-      `Commit ${commit}`,
-      'Murmuration',
-      ...packages.map((name) => nameWithVersion(results, 'ring', name)),
-    ],
+    ['100 nodes', 'Murmuration', ...packages.map((name) => nameWithVersion(results, 'ring', name))],
     row('Tokens per node', ({ points }) => formatCount(points)),
     row('Owner lookups, million/s', ({ owners }) => formatNumber(owners / 1e6)),
     row('The same, keys of 75 characters', ({ longOwners }) => formatNumber(longOwners / 1e6)),

@@ -8,7 +8,6 @@ const THRESHOLDS = [8, 16]
 type Trials = RecordOf<'tuning'>
 
 export function tuning(results: Results): string[][] {
-  const commit = results.parts.get('validation-tuning')?.build.commit
   const records = THRESHOLDS.map((phiThreshold) =>
     results.find('validation-tuning', 'tuning', { phiThreshold }),
   )
@@ -19,12 +18,9 @@ export function tuning(results: Results): string[][] {
   const getMean = ({ deathSeconds }: Trials): number =>
     deathSeconds.reduce((sum, seconds) => sum + seconds, 0) / deathSeconds.length
   const formatPauses = (field: 'shortPauses' | 'longPauses') => (record: Trials) =>
-    `${record[field].downs} of ${record.deathSeconds.length}, of ${formatNumber(record[field].seconds, ' s')} each`
+    `${record[field].downs} of ${record.deathSeconds.length}, in ${formatNumber(record[field].seconds, ' s')}`
   return [
-    [
-      `\`phiThreshold\`${commit === undefined ? '' : `, commit ${commit}`}`,
-      ...THRESHOLDS.map(String),
-    ],
+    ['`phiThreshold`', ...THRESHOLDS.map(String)],
     row(
       'Mean seconds until all know of a dead host, real / predicted',
       (record) => `${formatNumber(getMean(record))} / ${formatNumber(record.predictedSeconds)}`,
@@ -33,9 +29,12 @@ export function tuning(results: Results): string[][] {
       (getMean(record) / record.predictedSeconds).toFixed(2),
     ),
     row(
-      'Pauses of 0.7 times the least *first down* that caused a down',
+      'Hosts marked down during a short pause (70 % of the earliest predicted detection time)',
       formatPauses('shortPauses'),
     ),
-    row('Pauses of twice its median that caused a down', formatPauses('longPauses')),
+    row(
+      'Hosts marked down during a long pause (twice the median of the predicted *first down*)',
+      formatPauses('longPauses'),
+    ),
   ]
 }

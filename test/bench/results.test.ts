@@ -29,12 +29,14 @@ test('results may differ in their commit, but not in the source of the product',
   expect(() => new Results(folder)).toThrow('different builds')
 })
 
-test('the full ring may be of another build, whose commit only its own table names', () => {
+test('a table names its commit only if it is of another source than the published build', () => {
+  const render = (name: string) => fillTables(`<!-- bench:${name} -->\n`, new Results(folder))
   save('idle', [])
+  save('full-ring', [], { ...BUILD, commit: '0a1b2c' })
+  expect(render('full-ring')).not.toContain('0a1b2c')
   save('full-ring', [], { ...BUILD, commit: '0a1b2c', sourceHash: 'y' })
-  const results = new Results(folder)
-  expect(fillTables('<!-- bench:full-ring -->\n', results)).toContain('0a1b2c')
-  expect(fillTables('<!-- bench:build -->\n', results)).not.toContain('0a1b2c')
+  expect(render('full-ring')).toContain('0a1b2c')
+  expect(render('build')).not.toContain('0a1b2c')
 })
 
 test('the check before a release names the source of outdated results', () => {
