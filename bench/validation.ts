@@ -2,7 +2,7 @@
  * Validates the simulator: measures real agents and real memberlist in the lab, and simulates both
  * with the same settings and link delay. bench/README.md describes the method.
  *
- *   node bench/validation.ts [--nodes 30] [--updates 15] [--deaths 5] [--idle SECONDS]
+ *   node bench/validation.ts [--nodes 30] [--updates 90] [--deaths 5] [--idle SECONDS]
  */
 import { parseArgs } from 'node:util'
 import * as v from 'valibot'
@@ -19,7 +19,8 @@ const DELAY_MS = 25
 const LOSS_PERCENT = { lossless: 0, lossy: 20 } as const
 /** Longer than memberlist's state exchange, which delivers an update that gossip has missed. */
 const LIMIT_MS = 45_000
-const SEEDS = Array.from({ length: 25 }, (_, i) => i + 1)
+/** With 25 seeds, the median time of an update was a third too short. */
+const SEEDS = Array.from({ length: 100 }, (_, i) => i + 1)
 
 const SYSTEMS = [
   { name: 'murmur', labArgs: ['--opt', 'rest=--log-level debug'], model: { use: 'murmur' } },
@@ -34,7 +35,7 @@ const SYSTEMS = [
 const { values: options } = parseArgs({
   options: {
     nodes: { type: 'string', default: '30' },
-    updates: { type: 'string', default: '15' },
+    updates: { type: 'string', default: '90' },
     deaths: { type: 'string', default: '5' },
     // A whole period of memberlist's state exchange.
     idle: { type: 'string', default: '30' },
@@ -112,6 +113,8 @@ for (const { name, version, model, real } of clusters.flat())
       system: name,
       version,
       lossPercent,
+      updates: Number(options.updates),
+      seeds: SEEDS.length,
       real: summarize(real[phase]),
       simulated: summarize(await simulatePhase(model, lossPercent)),
     })

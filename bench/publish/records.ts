@@ -229,7 +229,14 @@ export const RECORDS = {
     cpuSeconds: v.number(),
     residentMib: v.number(),
   }),
-  validation: v.object({ ...subject, lossPercent: v.number(), real: gossip, simulated: gossip }),
+  validation: v.object({
+    ...subject,
+    lossPercent: v.number(),
+    updates: v.number(),
+    seeds: v.number(),
+    real: gossip,
+    simulated: gossip,
+  }),
   tuning: v.object({
     phiThreshold: v.number(),
     agents: v.number(),

@@ -56,7 +56,9 @@ export class Results {
   /** The parts that must be of one build. */
   get commonParts(): ReadonlyMap<string, SavedPart> {
     return new Map([...this.parts].filter(([name]) => !SEPARATE_PARTS.includes(name)))
-  } /** Returns the commit of a part that was measured with another build than the common parts. */
+  }
+
+  /** Returns the commit of a part that was measured with another build than the common parts. */
   findOtherCommit(name: string): string | undefined {
     const part = this.parts.get(name)
     const [common] = this.commonParts.values()

@@ -433,12 +433,13 @@ function simulatorCost(results: Results): Table {
 }
 
 function validation(results: Results): Table {
-  const listRows = (lossPercent: number): Table => {
-    const records = ['murmur', 'memberlist'].map((system) =>
+  const findRecords = (lossPercent: number) =>
+    ['murmur', 'memberlist'].map((system) =>
       results.find('validation', 'validation', { system, lossPercent }),
     )
+  const listRows = (lossPercent: number): Table => {
     const row = (label: string, field: keyof RecordOf<'validation'>['real']): string[] =>
-      acrossColumns(records)(
+      acrossColumns(findRecords(lossPercent))(
         `${label}, ${lossPercent} % loss`,
         ({ real, simulated }) => `${formatNumber(real[field])} / ${formatNumber(simulated[field])}`,
       )
@@ -451,6 +452,10 @@ function validation(results: Results): Table {
   return [
     ['Real / simulated', 'Murmuration', nameWithVersion(results, 'validation', 'memberlist')],
     ...[0, 20].flatMap(listRows),
+    acrossColumns(findRecords(0))(
+      'Updates / seeds',
+      ({ updates, seeds }) => `${updates} / ${seeds}`,
+    ),
   ]
 }
 

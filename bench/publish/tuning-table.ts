@@ -18,7 +18,7 @@ export function tuning(results: Results): string[][] {
   const getMean = ({ deathSeconds }: Trials): number =>
     deathSeconds.reduce((sum, seconds) => sum + seconds, 0) / deathSeconds.length
   const formatPauses = (field: 'shortPauses' | 'longPauses') => (record: Trials) =>
-    `${record[field].downs} of ${record.deathSeconds.length}, in ${formatNumber(record[field].seconds, ' s')}`
+    `${record[field].downs} of ${record.deathSeconds.length} (${formatNumber(record[field].seconds, ' s')} each)`
   return [
     ['`phiThreshold`', ...THRESHOLDS.map(String)],
     row(
@@ -29,11 +29,11 @@ export function tuning(results: Results): string[][] {
       (getMean(record) / record.predictedSeconds).toFixed(2),
     ),
     row(
-      'Hosts marked down during a short pause (70 % of the earliest predicted detection time)',
+      'Hosts marked down during a short pause (70 % of the earliest predicted time to the first down)',
       formatPauses('shortPauses'),
     ),
     row(
-      'Hosts marked down during a long pause (twice the median of the predicted *first down*)',
+      'Hosts marked down during a long pause (twice the median of those times)',
       formatPauses('longPauses'),
     ),
   ]
