@@ -3,7 +3,9 @@
  * display.
  */
 // oxlint-disable murmur/scoped -- scopes are built on these timers
+import { uptime } from 'node:os'
 import type { Millis, MonotonicMillis, WallMillis } from '../../base/machine.ts'
+import { SuspendEvidence } from '../../base/suspend-evidence.ts'
 import { MAX_TIMER_MS, type ScheduleTimer, type ServiceClock } from '../../base/timers.ts'
 import { getLibc } from './libc.ts'
 import { createSuspendReader } from './suspends.ts'
@@ -12,8 +14,8 @@ import { createSuspendReader } from './suspends.ts'
 export interface AgentClock extends ServiceClock {
   /** Epoch milliseconds. */
   wall(): WallMillis
-  /** Whether `now` stands still while the host is suspended. */
-  missesSuspends?(): boolean
+  /** Starts to collect evidence of the suspends that `now` misses. Undefined if it misses none. */
+  watchMissedSuspends?(): SuspendEvidence | undefined
 }
 
 let suspends: { readonly read: (() => Millis) | undefined } | undefined
@@ -83,7 +85,10 @@ export const startTimer: ScheduleTimer = (delayMs, callback) => {
 export const machineClock: AgentClock = {
   now: monotonic,
   wall: wallTime,
-  missesSuspends: () => process.platform === 'linux' && getSuspendReader() === undefined,
+  watchMissedSuspends: () =>
+    process.platform === 'linux' && getSuspendReader() === undefined
+      ? new SuspendEvidence({ now: monotonic, wall: wallTime, uptime: () => uptime() * 1000 })
+      : undefined,
   after: startTimer,
   sleep: (delayMs, stop) =>
     new Promise<void>((resolve) => {

@@ -1,6 +1,6 @@
 /**
  * Tests a lock holder in a real process whose clocks move as they do on Linux. A suspend advances
- * CLOCK_BOOTTIME and the wall clock, but neither the monotonic clock nor any timer.
+ * CLOCK_BOOTTIME, the uptime and the wall clock, but neither the monotonic clock nor any timer.
  */
 import { beforeAll, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
@@ -74,10 +74,11 @@ testOnLinux('only a suspend that the kernel reports ends a lease, and it does so
   })
 })
 
-testOnLinux('without node:ffi, a forward step of the wall clock counts against the lease', () => {
-  const moves = [{ wall: -HOUR_MS }, { wall: 1000 }, { wall: HOUR_MS }]
+testOnLinux('without node:ffi, a forward step of either clock counts against the lease', () => {
+  const stepBackDuringSuspend = { wall: -1000, uptime: HOUR_MS }
+  const moves = [{ wall: -HOUR_MS }, { wall: 1000 }, { wall: HOUR_MS }, stepBackDuringSuspend]
   expect(run(['--no-experimental-ffi'], moves)).toEqual({
-    outcomes: ['held', 'held', 'lock.lost'],
+    outcomes: ['held', 'held', 'lock.lost', 'lock.lost'],
     warnings: ['ExperimentalWarning'],
   })
 })

@@ -112,3 +112,29 @@ test('a late reply to one register read is not taken as a reply to the next read
   }
   expect(runLockScenario(scenario, 20_068).violations).toEqual([])
 })
+
+test('a wall clock that is set back during a suspend gives no lock two holders', () => {
+  const nodes = ['n1', 'n2', 'n3']
+  const scenario: LockScenario = {
+    ...BASE_SCENARIO,
+    name: 'a step back during each suspend',
+    agents: nodes,
+    maxWriteLatency: 0,
+    maxConfigurationDelay: 20,
+    load: {
+      clientsPerAgent: 1,
+      names: 1,
+      uniqueNameShare: 0,
+      hold: 20_000,
+      pause: 20,
+      cancelledShare: 0,
+    },
+    link: {},
+    steps: nodes.flatMap((name, i): LockStep[] => [
+      { at: 1000 + 8000 * i, action: { kind: 'suspend', nodes: [name], span: 5000 } },
+      { at: 2000 + 8000 * i, action: { kind: 'wall clock step', nodes: [name], by: -10_000 } },
+    ]),
+    faultPhase: 24_000,
+  }
+  expect(runLockScenario(scenario, 1).violations).toEqual([])
+})

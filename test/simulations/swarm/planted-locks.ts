@@ -285,8 +285,8 @@ export const lockBugs: readonly PlantedBug[] = [
   },
   {
     bug: 'the clock of a lease does not count a suspend',
-    file: 'base/wall-steps.ts',
-    right: `this.sum += Math.max(0, step)`,
+    file: 'base/suspend-evidence.ts',
+    right: `this.sum += step`,
     wrong: `this.sum = 0`,
   },
 ]

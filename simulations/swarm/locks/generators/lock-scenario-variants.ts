@@ -80,8 +80,8 @@ export function withRestores(random: Random, scenario: LockScenario): LockScenar
 }
 
 /**
- * Suspends one host after another, mostly for longer than a lease, and steps their wall clocks. One
- * lock is held for long, so that its holder is among them.
+ * Suspends one host after another, mostly for longer than a lease, and steps their wall clocks, some
+ * so as to hide the suspend. One lock is held for long, so that its holder is among them.
  */
 export function withSuspends(random: Random, scenario: LockScenario): LockScenario {
   const { agents } = scenario
@@ -91,9 +91,11 @@ export function withSuspends(random: Random, scenario: LockScenario): LockScenar
     const at = turn * turnMs + random.between(0, LOCK_TTL_MS)
     const span = random.pick([0.1, 1, 3, 3]) * LOCK_TTL_MS * random.between(0.5, 1)
     const by = random.pick([-1, 1]) * random.pick([2 * span, 3_600_000])
+    const anyTime = random.between(0, faultPhase)
+    const stepAt = by === -2 * span ? at + span / 2 : anyTime
     return [
       { at, action: { kind: 'suspend', nodes: [name], span } },
-      { at: random.between(0, faultPhase), action: { kind: 'wall clock step', nodes: [name], by } },
+      { at: stepAt, action: { kind: 'wall clock step', nodes: [name], by } },
     ]
   })
   const steps = [...scenario.steps, ...added].sort((a, b) => a.at - b.at)

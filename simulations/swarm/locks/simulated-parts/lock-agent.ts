@@ -84,10 +84,10 @@ export class LockAgent implements Machine<LockInput, LockEvent> {
     return this.collectEffects(now)
   }
 
-  /** Returns the agent's time, after it has shortened its lease by the steps of its wall clock. */
+  /** Returns the agent's time, after it has shortened its lease by any evidence of a suspend. */
   readClock(uptime: Millis): Millis {
     const now = this.clock.read(uptime)
-    const by = this.clock.takeSteps()
+    const by = this.clock.evidence.take()
     if (by > 0) this.locks.command({ kind: 'lock.shorten', by }, now)
     return now
   }
