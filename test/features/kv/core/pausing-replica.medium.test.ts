@@ -137,3 +137,20 @@ test.each([
     expect(cluster.network.calls.filter(({ isRemote }) => isRemote)).toHaveLength(1)
   },
 )
+
+test.each([
+  { sizes: [2, 1], localMs: 100, needed: 0 },
+  { sizes: [3, 3], localMs: 85, needed: 1 },
+  { sizes: [3, 3], localMs: 115, needed: 1 },
+])(
+  'a substitute of 40 ms, which would lose to a replica of $localMs ms after the wait, is not asked among $sizes',
+  async ({ sizes, localMs, needed }) => {
+    const cluster = await startDatacenters(sizes)
+    setDelays(cluster, [0, 20])
+    cluster.network.getExtraDelay = (name) => (name === 'n12' ? localMs : 0)
+    await cluster.request('get', 'ALL', 'row')
+    cluster.network.calls.length = 0
+    for (let i = 0; i < 20; i++) await cluster.request('get', 'QUORUM', 'row')
+    expect(cluster.network.calls.filter(({ isRemote }) => isRemote)).toHaveLength(20 * needed)
+  },
+)

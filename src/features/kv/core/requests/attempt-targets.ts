@@ -132,6 +132,10 @@ export class AttemptTargets {
     if (substitute === undefined) return NEVER
     const expected = latencies?.estimateSubstitute(substitute, this.startedAt) ?? 0
     const limit = OUTLIER_FACTOR * Math.max(second, expected)
-    return highest > limit ? Math.max(limit, HEDGE_DELAY_MS) : NEVER
+    if (highest <= limit) return NEVER
+    const wait = Math.max(limit, HEDGE_DELAY_MS)
+    // The substitute starts only after the wait, so it cannot beat a replica that is just a little later.
+    const late = latencies?.getMeanAbove(slowest, wait, this.startedAt) ?? 0
+    return late > wait + expected ? wait : NEVER
   }
 }

@@ -42,6 +42,17 @@ class LatencyWindow {
     return this.cachedMean
   }
 
+  getMeanAbove(limit: Millis): Millis {
+    let sum = 0
+    let count = 0
+    for (const sample of this.samples)
+      if (sample > limit) {
+        sum += sample
+        count++
+      }
+    return count === 0 ? limit : sum / count
+  }
+
   private recompute(): void {
     if (this.count < this.recomputeAt) return
     const size = Math.min(this.count, WINDOW_SAMPLES)
@@ -106,6 +117,11 @@ export class ReplicaLatencies {
   /** Returns the mean of a node's latency, which outlasts its fast moments; undefined if it is unmeasured. */
   getMean(hostId: HostId, now: Millis): Millis | undefined {
     return this.findWindow(hostId, now)?.mean
+  }
+
+  /** Returns the latency to expect of a node that has not responded within `elapsed`. */
+  getMeanAbove(hostId: HostId, elapsed: Millis, now: Millis): Millis | undefined {
+    return this.findWindow(hostId, now)?.getMeanAbove(elapsed)
   }
 
   /**
