@@ -2,10 +2,12 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { execFile, execFileSync } from 'node:child_process'
 import { closeSync, mkdirSync, mkdtempSync, openSync, readdirSync } from 'node:fs'
-import { realpathSync, rmSync, symlinkSync, utimesSync } from 'node:fs'
+import { realpathSync, rmSync, statSync, symlinkSync, utimesSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { ClassicLevel } from 'classic-level'
+import { markNewLog, openPrivately } from '../../../src/agent/disk/leveldb/level-descriptors.ts'
 import { LevelFile } from '../../../src/agent/disk/leveldb/level-file.ts'
 import { listLogs } from '../../../src/agent/disk/leveldb/level-logs.ts'
 import { StateDatabase } from '../../../src/agent/disk/state-database.ts'
@@ -35,6 +37,11 @@ const select = (output: string): string[] =>
 const listInherited = (): string[] => select(execFileSync('sh', LIST, { encoding: 'utf8' }))
 const listLogsIn = (paths: string[]): string[] => paths.filter((path) => path.endsWith('.log'))
 const findNewestLog = (): number | undefined => listLogs(readdirSync(directory)).at(-1)?.number
+
+function hasWrittenLogAfter(previous: number | undefined): boolean {
+  const newest = listLogs(readdirSync(directory)).at(-1)
+  return newest?.number !== previous && statSync(join(directory, newest?.name ?? '')).size > 0
+}
 
 /** Blocks, as an application may, until a worker thread has begun the log after this one. */
 function blockUntilLogAfter(previous: number | undefined): void {
@@ -92,6 +99,13 @@ testOnLinux("a child that starts during a write does not get the votes' new log"
     await database.write(fill)
     const previous = findNewestLog()
     let isWritten = false
+    // On a busy host, the worker thread takes longer than the write would wait for it.
+    const { wait } = Atomics
+    const newLogWait = jest.spyOn(Atomics, 'wait').mockImplementation((...args) => {
+      newLogWait.mockImplementation(wait)
+      while (!hasWrittenLogAfter(previous)) wait(...args)
+      return 'timed-out'
+    })
     const written = database.write(fill).then(() => (isWritten = true))
     // Only microtasks run here, so the write starts, but its end is not handled.
     for (let i = 0; i < 100; i++) await Promise.resolve()
@@ -102,6 +116,37 @@ testOnLinux("a child that starts during a write does not get the votes' new log"
     await database.close()
   }
 })
+
+testOnLinux(
+  'a stalled vote blocks the thread only briefly, and a spawn beside it longer',
+  async () => {
+    mkdirSync(directory)
+    await using level = new ClassicLevel(directory)
+    await openPrivately(level)
+    await level.put('vote', 'earlier')
+    let now = performance.now()
+    jest.spyOn(performance, 'now').mockImplementation(() => now)
+    // On a busy host, each wait takes longer than it asks for.
+    jest.spyOn(Atomics, 'wait').mockImplementation(() => (now++, 'timed-out'))
+    const measureBlock = (work: () => unknown): number => {
+      const before = now
+      work()
+      return Math.round(now - before)
+    }
+    const spawns: Promise<unknown>[] = []
+    const spawn = (): number => spawns.push(promisify(execFile)('true'))
+    const stalled = Promise.withResolvers<void>()
+    let written: Promise<void> | undefined
+    expect(measureBlock(() => (written = markNewLog(level, () => stalled.promise)))).toBeLessThan(
+      10,
+    )
+    expect(measureBlock(spawn)).toBeGreaterThan(50)
+    stalled.resolve()
+    await written
+    expect(measureBlock(spawn)).toBe(0)
+    await Promise.all(spawns)
+  },
+)
 
 /** Counts the passes over all descriptors, each of which begins at 0. */
 function countPasses(): () => number {

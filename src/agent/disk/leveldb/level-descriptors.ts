@@ -27,14 +27,18 @@ const MAX_SLOTS_FOR_TABLES = 4096
 /** A file's name can appear before its descriptor, and two changes can get the same timestamp. */
 const SETTLE_MS: Millis = 1000
 const LOG_POLL_MS: Millis = 0.25
-/** Ends the wait for a write if the disk or all worker threads are stalled, after about 0.1 s. */
-const MAX_LOG_POLLS = 400
+/** A write takes longer to reach its log only if the disk, the CPU or all worker threads are busy. */
+const MAX_WAIT_AT_WRITE_MS: Millis = 5
+/** A spawn rarely meets such a write, so it can afford to wait longer. */
+const MAX_WAIT_AT_SPAWN_MS: Millis = 100
 
 interface OpenDatabase {
   /** A real path. */
   readonly directory: string
   /** The log that was marked last. LevelDB closes it when it begins the next. */
   log?: { readonly descriptor: number; readonly path: string }
+  /** Where the log ended before a write that may be about to begin a new one. */
+  endBeforeWrite?: string | undefined
 }
 
 const databases = new Map<object, OpenDatabase>()
@@ -69,6 +73,7 @@ function findRealPath(path: string): string {
 
 /** Where a pass is long, a spawn repeats it only while the databases get new files. */
 function markBeforeSpawn(): void {
+  for (const database of databases.values()) blockUntilLogged(database, MAX_WAIT_AT_SPAWN_MS)
   const now = monotonic()
   const timestamps = [...databases.values()]
     .map(({ directory }) => findChangeTime(directory))
@@ -98,23 +103,31 @@ export function markAfterWrite(level: object): void {
 
 /**
  * Starts a write that may begin a new log, and marks that log before this thread can spawn anything. So
- * it blocks until the write has reached a log, but not until it is synced.
+ * it blocks briefly, until the write has reached a log, but not until it is synced.
  */
-export function markNewLog(
-  level: { readonly location: string },
-  startWrite: () => Promise<void>,
-): Promise<void> {
-  const directory = level.location
-  const before = databases.size === 0 ? undefined : describeLogEnd(directory)
-  const written = startWrite()
-  if (before === undefined) return written
+export async function markNewLog(level: object, startWrite: () => Promise<void>): Promise<void> {
+  const database = databases.get(level)
+  if (database === undefined) return startWrite()
+  database.endBeforeWrite = describeLogEnd(database.directory)
+  try {
+    const written = startWrite()
+    blockUntilLogged(database, MAX_WAIT_AT_WRITE_MS)
+    markAfterWrite(level)
+    await written
+  } finally {
+    database.endBeforeWrite = undefined
+  }
+}
+
+function blockUntilLogged({ directory, endBeforeWrite }: OpenDatabase, maxMs: Millis): void {
+  if (endBeforeWrite === undefined) return
   const neverChanged = new Int32Array(new SharedArrayBuffer(4))
-  for (let polls = 0; polls < MAX_LOG_POLLS; polls++) {
-    if ((describeLogEnd(directory) ?? before) !== before) break
+  // An application's tests may have stopped the clock, so the polls are counted too.
+  const deadline = monotonic() + maxMs
+  for (let polls = 0; polls < maxMs / LOG_POLL_MS && monotonic() < deadline; polls++) {
+    if ((describeLogEnd(directory) ?? endBeforeWrite) !== endBeforeWrite) return
     Atomics.wait(neverChanged, 0, 0, LOG_POLL_MS)
   }
-  markAfterWrite(level)
-  return written
 }
 
 /** Undefined while the newest log is empty: its name can appear before its descriptor exists. */
