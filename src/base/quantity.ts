@@ -54,6 +54,13 @@ export function convertDuration(text: string, unit: string): number | undefined 
   return isDuration ? parseQuantity(text, unit) : undefined
 }
 
+/** Returns the end of an error message for a duration with an unknown unit, such as `5m`; otherwise ''. */
+export function hintAtTimeUnits(input: unknown, unit: string): string {
+  if (typeof input !== 'string' || NAMED_UNITS.get(unit)?.dimension !== 'time') return ''
+  const isUnknown = Number.isNaN(Number(input)) && parseQuantity(input, unit) === undefined
+  return isUnknown ? '; a duration takes one of the units ms, s, min, h and d, as in 5min' : ''
+}
+
 function findUnit(name: string): Unit | undefined {
   const [match, prefix = '', binary, perSecond] = SIZE_UNIT_PATTERN.exec(name) ?? []
   if (!match) return NAMED_UNITS.get(name)

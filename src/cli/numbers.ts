@@ -1,6 +1,6 @@
 /** Parsers for numeric flags. */
 import { InvalidArgumentError } from 'commander'
-import { parseQuantity } from '../base/quantity.ts'
+import { hintAtTimeUnits, parseQuantity } from '../base/quantity.ts'
 
 function createRangeParser(
   expected: string,
@@ -12,7 +12,8 @@ function createRangeParser(
   return (text: string): number => {
     const value = parseQuantity(text, unit) ?? Number(text)
     if (text.trim() !== '' && isValid(value) && value >= min && value <= max) return value
-    throw new InvalidArgumentError(`Expected ${expected} from ${min} to ${max}.`)
+    const hint = hintAtTimeUnits(text, unit)
+    throw new InvalidArgumentError(`Expected ${expected} from ${min} to ${max}${hint}.`)
   }
 }
 

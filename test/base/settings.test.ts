@@ -76,7 +76,12 @@ describe('a setting rejects', () => {
       input: 100.5,
       message: '100.5 is not valid; expected 50 to 60000 ms, as an integer',
     },
-    { key: 'probePeriod', input: '1m', message: '"1m" is not valid; expected 50 to 60000 ms' },
+    {
+      key: 'probePeriod',
+      input: '1m',
+      message:
+        '"1m" is not valid; expected 50 to 60000 ms; a duration takes one of the units ms, s, min, h and d, as in 5min',
+    },
     { key: 'probePeriod', input: '', message: '"" is not valid; expected 50 to 60000 ms' },
     { key: 'probePeriod', input: NaN, message: 'NaN is not valid; expected 50 to 60000 ms' },
     {

@@ -7,7 +7,7 @@ import * as v from 'valibot'
 import { joinAddress } from '../../base/address.ts'
 import { requestSchemas, type ServiceDefinition } from '../../client/request-schemas.ts'
 import { scanOptions } from './service-syntax.ts'
-import { convertDuration } from '../../base/quantity.ts'
+import { convertDuration, hintAtTimeUnits } from '../../base/quantity.ts'
 
 /**
  * A service and its health check. Only the agent's settings may specify a `command`, never an API
@@ -52,9 +52,11 @@ export function parseServiceSetting(text: string): ServiceSetting | string {
     else if (key === 'command') command = getShellCommand(source, value)
     else if (key.startsWith('text.')) texts.set(key.slice('text.'.length), value)
     else if (key === 'http' || key === 'https') fields[key] = value
-    else if (key === 'every' || key === 'heartbeat')
+    else if (key === 'every' || key === 'heartbeat') {
+      const hint = hintAtTimeUnits(value, 's')
+      if (hint !== '') return `invalid service option ${JSON.stringify(source)}${hint}`
       fields[key] = convertDuration(value, 's') ?? Number(value)
-    else
+    } else
       return `unknown service option ${JSON.stringify(source)}; valid options are ${VALID_OPTIONS}`
   }
   const parsed = v.safeParse(requestSchemas.service, {

@@ -3,6 +3,7 @@ import { expect, test } from '@jest/globals'
 import { parseServiceSetting } from '../../../src/agent/configuration/service-setting.ts'
 import { agentSettings } from '../../../src/agent/configuration/settings.ts'
 import { resolveSettings, type SettingDeclarations } from '../../../src/base/settings.ts'
+import { secondsParser } from '../../../src/cli/numbers.ts'
 import {
   removeDurationUnit,
   storedSettings,
@@ -42,4 +43,11 @@ test("a service's intervals take a unit, and its tags stay text", () => {
     heartbeat: 60,
     tags: ['5s'],
   })
+})
+
+test('an unknown unit is refused with an example of a known one', () => {
+  expect(validateClusterSetting('autoReplaceAfter', '5m')).toContain('5min')
+  expect(parseServiceSetting('web:80 every=5m')).toContain('5min')
+  expect(() => secondsParser()('5m')).toThrow('5min')
+  expect(validateClusterSetting('phiThreshold', '5m')).not.toContain('5min')
 })

@@ -44,5 +44,7 @@ export function parseReplayTime(text: string): ReplayFlags['until'] {
   const time = /^\d{4}-\d\d-\d\d$/.test(text) ? `${text}T00:00` : text
   const wall = /^\d{4}-\d\d-\d\d/.test(time) ? Date.parse(time) : NaN
   if (!Number.isNaN(wall)) return { kind: 'at', wall }
-  throw new InvalidArgumentError('Expected +SECONDS or a time such as 2026-03-01T08:33:12.5Z.')
+  throw new InvalidArgumentError(
+    'Expected an offset such as +90 or +5min, or a time such as 2026-03-01T08:33:12.5Z.',
+  )
 }
