@@ -423,6 +423,11 @@
     const isDuration = NAMED_UNITS.get(unit)?.dimension === "time" && Number.isNaN(Number(text));
     return isDuration ? parseQuantity(text, unit) : void 0;
   }
+  function hintAtTimeUnits(input, unit) {
+    if (typeof input !== "string" || NAMED_UNITS.get(unit)?.dimension !== "time") return "";
+    const isUnknown = Number.isNaN(Number(input)) && parseQuantity(input, unit) === void 0;
+    return isUnknown ? "; a duration takes one of the units ms, s, min, h and d, as in 5min" : "";
+  }
   function findUnit(name) {
     const [match, prefix = "", binary, perSecond] = SIZE_UNIT_PATTERN.exec(name) ?? [];
     if (!match) return NAMED_UNITS.get(name);
@@ -479,7 +484,8 @@
   function parseNumber(setting, input) {
     const isText = typeof input === "string" && input.trim() !== "";
     const value = isText ? convertDuration(input, setting.unit) ?? Number(input) : input;
-    if (typeof value !== "number" || !Number.isFinite(value)) return rejectValue(setting, input);
+    if (typeof value !== "number" || !Number.isFinite(value))
+      return rejectValue(setting, input, hintAtTimeUnits(input, setting.unit));
     if (setting.fraction !== true && !Number.isInteger(value))
       return rejectValue(setting, input, ", as an integer");
     if (value < setting.min || value > setting.max) return rejectValue(setting, input);
