@@ -6,8 +6,10 @@ import { configurationOf } from '../../src/agent/configuration/configuration.ts'
 import { readClusterState } from '../../src/agent/operator/operator-sources.ts'
 import { assertDefined } from '../../src/base/assert.ts'
 import { LOAD_METADATA_KEY, STORE_KIND_METADATA_KEY } from '../../src/base/metadata-keys.ts'
+import { MAX_REQUESTS_PER_NODE } from '../../src/cluster/change-request.ts'
 import { encodeLoad, hashKeyspace } from '../../src/cluster/changes/wire/load-metadata.ts'
 import { findKeyspace } from '../../src/cluster/keyspace.ts'
+import { listDropEpochs } from '../../src/cluster/plan/supersession.ts'
 import { decide } from '../../src/operations/decide.ts'
 import type { OperatorRequest } from '../../src/operations/request.ts'
 import { networkTopologyStrategy } from '../../src/ring/replication.ts'
@@ -82,6 +84,27 @@ test.each([
     expect(await send({ ...create(1), acceptDataLoss })).toMatchObject({ status })
   },
 )
+
+test('a name is not reused beside a member that was cut off before the oldest known decision', async () => {
+  const { cluster, world, send, getRecord, isolate } = await createRing(
+    { dc1: 1 },
+    { ring: configurationOf({ historyEpochs: 1 }).ring },
+  )
+  isolate('n3')
+  await send({ ...DROP, acceptDataLoss: true })
+  const { sources } = cluster.agent('n1')
+  while (listDropEpochs(getRecord().record, 'shop').length > 0) {
+    for (let i = 0; i < MAX_REQUESTS_PER_NODE; i++) {
+      const change = { kind: 'configure', name: `app.${i}`, value: `${world.now}` } as const
+      world.sendCommand(world.host('n1'), { kind: 'intend', change })
+    }
+    await cluster.waitFor(() => sources.ring().pendingRequests.length === 0)
+  }
+  await cluster.waitFor(() => cluster.member('n3').liveness === 'down')
+  expect(await send(create(1))).toMatchObject(UNREACHED)
+  // One replica of three is no quorum, so a member that is long dead does not hold up every create.
+  expect(await send({ ...create(3), keyspace: 'other' })).toMatchObject({ status: 202 })
+})
 
 test('a member that had applied the drop holds up no create, even after a restart of all others', async () => {
   const { world, start, send } = await createRing({ dc1: 1 })

@@ -15,6 +15,10 @@ import { refuse, type OperatorRefusal } from '../decision.ts'
 import type { ChangeFlags, StateInRing } from '../request.ts'
 import { listInQuorums, OVERRIDE_FLAG, storesRows } from './unreached-replicas.ts'
 
+type Creation = Extract<RingChange, { kind: 'create' }>
+/** The record before each drop, by the drop's epoch. The history may lack that record. */
+type Drops = ReadonlyMap<number, RingRecord | undefined>
+
 export function refuseReusedName(
   change: RingChange,
   state: StateInRing,
@@ -29,37 +33,60 @@ export function refuseReusedName(
   )
   if (isPending || findKeyspace(record, keyspace) || !storesRows(record, state.view))
     return undefined
-  const down = listUnawareReplicas(listDownMembers(record, state.view), keyspace, state)
-  const replicas = down.length > 0 ? down : listUnawareReplicas(record.members, keyspace, state)
+  const down = listDownMembers(record, state.view)
+  const drops = findDrops(keyspace, state)
+  const list = (members: readonly RecordMember[], among: Drops): string[] =>
+    listUnawareReplicas(members, among, keyspace, state)
+  const lasting =
+    refuseCreation(change, list(down, drops), 'known') ??
+    refuseCreation(change, list(down, assumeForgottenDrop(change, state)), 'assumed')
+  if (lasting !== undefined) return lasting
+  const transient = refuseCreation(change, list(record.members, drops), 'known')
+  return transient && { ...transient, isTransient: true }
+}
+
+/** Returns undefined if no replica lacks the drop. */
+function refuseCreation(
+  { name: keyspace, replication }: Creation,
+  replicas: readonly string[],
+  drop: 'known' | 'assumed',
+): OperatorRefusal | undefined {
   if (replicas.length === 0) return undefined
   const names = formatList(replicas)
+  const { cause, retry, override } = {
+    known: {
+      cause: `the drop of the former keyspace ${keyspace} has not reached ${names}`,
+      retry: `Bring ${names} back and retry, or choose another name`,
+      override: 'or, if no agent runs there',
+    },
+    assumed: {
+      cause: `this agent's history is too short to tell whether a former keyspace ${keyspace} still exists on ${names}`,
+      retry: `Bring ${names} back, and retry`,
+      override: 'or, if the name is new or no agent runs there',
+    },
+  }[drop]
   const reason = { code: 'keyspace.drop-unreached', keyspace, replicas } as const
-  const create = [
-    'keyspace',
-    'create',
-    keyspace,
-    '--replication',
-    formatReplicationOption(change.replication),
-  ]
+  const create = ['create', keyspace, '--replication', formatReplicationOption(replication)]
   const refusal = refuse(
     reason.code,
-    `the drop of the former keyspace ${keyspace} has not reached ${names}, which could acknowledge rows of the new one that then vanish`,
-    `Bring ${names} back and retry, or choose another name`,
-    createCommandStep('or, if no agent runs there', ...create, OVERRIDE_FLAG),
+    `${cause}, which could acknowledge rows of the new one that then vanish`,
+    retry,
+    createCommandStep(override, 'keyspace', ...create, OVERRIDE_FLAG),
   )
-  return { ...refusal, reason, isTransient: down.length === 0 }
+  return { ...refusal, reason }
 }
 
 /** Names those of the members that lack a drop of the keyspace, and could meet a quorum level of it. */
 function listUnawareReplicas(
   members: readonly RecordMember[],
+  drops: Drops,
   keyspace: string,
   state: StateInRing,
 ): string[] {
   const { peers, absentEpochs } = state.ring
   const epochs = new Map(peers.map(({ hostId, epoch }) => [hostId, epoch]))
   const others = members.filter((each) => each.hostId !== state.view.self && !isTieBreaker(each))
-  const replicas = [...findDrops(keyspace, state)].flatMap(([epoch, before]) => {
+  const replicas = [...drops].flatMap(([epoch, before]) => {
     const unaware = others.filter(
       ({ hostId }) => Math.max(epochs.get(hostId) ?? 0, absentEpochs?.get(hostId) ?? 0) < epoch,
     )
@@ -68,11 +95,17 @@ function listUnawareReplicas(
   return [...new Set(replicas)].map(({ name }) => name).sort(compareNatural)
 }
 
-/** Returns the record before each known drop, by the drop's epoch. The history may lack that record. */
-function findDrops(
-  keyspace: string,
-  { current, ring }: StateInRing,
-): Map<number, RingRecord | undefined> {
+/**
+ * Returns the latest drop that would have left no trace in the record or the history. Its keyspace is
+ * taken to have had the requested replication: otherwise one dead member would hold up every create.
+ */
+function assumeForgottenDrop({ name, replication }: Creation, state: StateInRing): Drops {
+  const { record } = state.current
+  const epoch = Math.min(record.horizon, state.ring.history[0]?.record.epoch ?? record.epoch)
+  return new Map([[epoch, { ...record, keyspaces: [{ name, replication, born: 0 }] }]])
+}
+
+function findDrops(keyspace: string, { current, ring }: StateInRing): Drops {
   const drops = new Map<number, RingRecord | undefined>()
   for (const epoch of listDropEpochs(current.record, keyspace)) drops.set(epoch, undefined)
   const getBirth = ({ keyspaces }: RingRecord) =>
