@@ -12,7 +12,7 @@ import { getOwnership } from './ownership.ts'
 import { Placement } from './placement.ts'
 import { DEFAULT_ALLOCATION_RULES, type AllocationRules } from './rack-mixing.ts'
 import { rangeFraction, type Range } from './range.ts'
-import { needsRefill, getRemainingReplicas } from './refill.ts'
+import { dissolvesPair, needsRefill, getRemainingReplicas } from './refill.ts'
 import { Ring } from './ring.ts'
 import type { Topology } from './topology.ts'
 import {
@@ -179,7 +179,7 @@ export function sumMovements(
 }
 
 function computeRefills(before: Placement, after: Placement): RefilledRange[] {
-  if (!needsRefill(before, after)) return []
+  if (!needsRefill(before, after) && !dissolvesPair(before, after)) return []
   return diffPlacements(before, after).flatMap(({ range, replicas }) => {
     const targets = getRemainingReplicas(replicas)
     return targets.length === 0

@@ -53,6 +53,14 @@ export function needsRefill(before: Placement, after: Placement): boolean {
 }
 
 /**
+ * Whether two replicas become one. Both have acknowledged every write at a quorum, but the remaining
+ * one may run on a disk that was restored from a backup, and no repair could correct it afterwards.
+ */
+export function dissolvesPair(before: Placement, after: Placement): boolean {
+  return before.width === 2 && after.width === 1
+}
+
+/**
  * Whether a majority of the new replicas may miss a write that a majority of the old ones
  * acknowledged. Only the counts matter, because a new replica streams the data of the replica that
  * it replaces.

@@ -153,7 +153,8 @@ function addRangeDifference(
         canMissNewQuorum(oldByDc.get(dc)?.length ?? 0, group.length),
       )
     : smallestQuorum(oldByDc) + smallestQuorum(newByDc) <= oldReplicas.length
-  if (needsRefill) for (const id of newReplicas) found.targets.add(id)
+  const leavesOneOfTwo = oldReplicas.length === 2 && newReplicas.length === 1
+  if (needsRefill || leavesOneOfTwo) for (const id of newReplicas) found.targets.add(id)
   if (isSameStrategy && [...oldReplicas].sort().join() === [...newReplicas].sort().join()) return
   for (const group of oldByDc.values()) found.oldGroups.add(group.sort().join())
   for (const group of newByDc.values()) found.newGroups.add(group.sort().join())

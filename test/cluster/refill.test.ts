@@ -5,11 +5,15 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { assertDefined } from '../../src/base/assert.ts'
+import { assertDefined, at } from '../../src/base/assert.ts'
 import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.ts'
 import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.ts'
-import { getKeyspaceLabel, majority } from '../../src/cluster/record/record.ts'
-import { computeRequiredRefills } from '../../src/cluster/plan/affected-ranges.ts'
+import { getKeyspaceLabel, majority, type RingRecord } from '../../src/cluster/record/record.ts'
+import {
+  computeRequiredRefills,
+  getAffectedReplicas,
+} from '../../src/cluster/plan/affected-ranges.ts'
+import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
 import { Placement } from '../../src/ring/placement.ts'
 import type { Member } from '../../src/ring/member.ts'
 import {
@@ -17,6 +21,7 @@ import {
   simpleStrategy,
   type Replication,
 } from '../../src/ring/replication.ts'
+import { planChange } from '../../src/ring/plan.ts'
 import { sameToken } from '../../src/ring/token.ts'
 import { diffPlacements } from '../../src/ring/transfer.ts'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
@@ -224,4 +229,49 @@ test('a remaining replica streams from enough others to intersect every old quor
       [[hostIdFor('n2'), hostIdFor('n3')], 1],
     ])
   }
+})
+
+describe('when two replicas become one', () => {
+  const replication = networkTopologyStrategy({ dc1: 1 })
+  const pair = withKeyspace(bootstrapRing('n1', 'n2'), 2)
+  const listTargets = (each: RingRecord) => getAffectedReplicas(each, at(each.moves, 0)).targets
+  const listTasks = (each: RingRecord) => planStreamTasks(each, at(each.moves, 0), hostIdFor('n1'))
+
+  test('the remaining replica is refilled once the feature level rises, also during the movement', () => {
+    const lowered = applyChanges(pair, [{ kind: 'alter', name: 'shop', replication }]).record
+    const atLevel = (features: number) => ({ ...lowered, features })
+    expect(listTargets(atLevel(BASE_FEATURE_LEVEL))).toEqual([])
+    expect(listTargets(atLevel(MAX_FEATURE_LEVEL))).toEqual(['n1', 'n2'].map(hostIdFor))
+  })
+
+  test('a decommission refills every range from the leaving replica', () => {
+    const leave = { kind: 'leave', hostId: hostIdFor('n2'), force: true } as const
+    const tasks = listTasks(applyChanges(pair, [leave]).record)
+    expect(tasks.reduce((sum, { share }) => sum + share, 0)).toBeCloseTo(1)
+    for (const task of tasks) expect(task).toMatchObject({ refills: true, others: [leave.hostId] })
+  })
+
+  test('an offline plan includes the refill', () => {
+    const nodes = getTokenRing(pair.record).claims()
+    const result = planChange(
+      { strategy: 'SimpleStrategy', nodes, replication: simpleStrategy(2) },
+      [{ kind: 'copies', dc: '', factor: { all: 1, transient: 0 } }],
+    )
+    expect(result).toMatchObject({ plan: { moved: expect.closeTo(1), transfers: [] } })
+  })
+
+  test('a removal streams nothing', () => {
+    const removal = { kind: 'remove', hostIds: [hostIdFor('n2')], loseData: true } as const
+    expect(listTargets(applyChanges(pair, [removal]).record)).toEqual([])
+  })
+
+  test('a new replica that takes over from both merges both', () => {
+    const olds = ['n2', 'n3'].map(hostIdFor)
+    const leaves = olds.map((hostId) => ({ kind: 'leave', hostId, force: true }) as const)
+    const leaving = applyChanges(withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 2), leaves).record
+    const transfers = listTasks(leaving).filter(({ refills }) => refills !== true)
+    expect(transfers.length).toBeGreaterThan(0)
+    for (const task of transfers)
+      expect(task).toMatchObject({ source: null, quorums: [{ needed: 2 }] })
+  })
 })

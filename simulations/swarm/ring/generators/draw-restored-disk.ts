@@ -42,6 +42,7 @@ const MOVEMENTS = {
     action: request({ kind: 'alter', replicationFactor: 2 }),
     replicationFactor: 3,
   },
+  'single replica': { action: request({ kind: 'alter', replicationFactor: 1 }) },
 } satisfies Record<string, Movement>
 
 type MovementKind = keyof typeof MOVEMENTS

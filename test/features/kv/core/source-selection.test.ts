@@ -124,14 +124,23 @@ test.each([
     const pair = { source: 'c', others: ['a'], quorums: [{ of: ['c', 'a'], needed: 2 }] }
     const selector = new SourceSelector({ ...pair, keyspace: 'shop', range, share: 1 })
     selector.markCompleted('c')
-    const { kind } = selector.next({
+    const cluster = {
       isDown: () => state === 'unknown',
       canServeRows: () => state === 'serving',
       hasKeyspace: () => true,
       getReplicaState: () => state,
       isLostForGood: () => isLost,
-    })
-    expect(kind).toBe(next)
+    }
+    expect(selector.next(cluster).kind).toBe(next)
+
+    const refill = {
+      source: null,
+      others: ['a'],
+      quorums: [{ of: ['a'], needed: 0 }],
+      refills: true,
+    } as const
+    const remaining = new SourceSelector({ ...refill, keyspace: 'shop', range, share: 1 })
+    expect(remaining.next(cluster).kind).toBe(next)
   },
 )
 

@@ -52,6 +52,8 @@ export class SourceSelector {
     })
     const task = { ...this.task, quorums }
     const next = selectNextSource(task, done, (hostId) => !cluster.canServeRows(hostId))
+    if (next.kind === 'complete' && this.task.refills === true)
+      return this.selectSecondOpinion(cluster)
     if (next.kind !== 'wait') return next
     const lossy = next.for.find(
       (hostId) => !salvaged.has(hostId) && cluster.getReplicaState?.(hostId) === 'lost-rows',
@@ -71,6 +73,9 @@ export class SourceSelector {
    * With two replicas, the source is checked against the other one. If its disk is stale, the new
    * replica would inherit rows that were deleted, and no majority could delete them again. The
    * movement's barriers need both replicas anyway, so only one whose evidence is gone is left out.
+   *
+   * In a refill this node is itself the replica to check. It compares all rows, because no repair
+   * follows once it is the only replica.
    */
   private selectSecondOpinion(cluster: SourceView): NextSource {
     const [other, third] = this.task.others
@@ -80,7 +85,7 @@ export class SourceSelector {
     if (state === 'lost-rows' || state === 'non-voting' || cluster.isLostForGood?.(other) === true)
       return { kind: 'complete' }
     if (cluster.isDown(other)) return { kind: 'wait', for: [other] }
-    return { kind: 'stream', hostId: other, onlyIfAhead: true }
+    return { kind: 'stream', hostId: other, onlyIfAhead: this.task.refills !== true }
   }
 
   /**
