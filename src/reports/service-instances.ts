@@ -19,6 +19,13 @@ import {
  */
 export const SERVICE_DRAIN_DELAY_MS: Millis = 3000
 
+/**
+ * How long an agent that has found a peer still doubts what it knows of the others. After a restart of
+ * both, that peer knows no service of an application host until the host has found it again. After a
+ * cut, the others count as down until they have refuted that.
+ */
+export const REJOIN_MS: Millis = 5000
+
 /** The health of a service. `down` means that its agent is down. */
 export type ServiceState = 'up' | 'starting' | 'failing' | 'draining' | 'down'
 

@@ -24,12 +24,27 @@ test('after its only peer has restarted too, an agent first denies nothing, and 
   // To this member, an application host that has yet to find it again is as unknown as `web`.
   await start('member', { bind })
   const dns = await freeAddress()
+  const api = await freeAddress()
+  const consul = await freeAddress()
   const startedAt = performance.now()
-  await start('lb', { standby: true, ephemeral: true, seeds: [bind], dns })
+  await start('lb', { standby: true, ephemeral: true, seeds: [bind], dns, api, consul })
   const lookUp = createLookUp(dns)
-  await until(async () => (await lookUp()) === 'ENOTFOUND')
-  // A slow machine only makes this later.
-  expect(performance.now() - startedAt).toBeGreaterThanOrEqual(5000)
+  const isOk = (url: string) => async () => (await fetch(`http://${url}`)).ok
+  const entrances = Object.entries({
+    dns: async () => (await lookUp()) === 'ENOTFOUND',
+    service: isOk(`${api}/v1/services?name=web`),
+    services: isOk(`${api}/v1/services`),
+    consulService: isOk(`${consul}/v1/health/service/web`),
+    consulServices: isOk(`${consul}/v1/catalog/services`),
+  })
+  const early = await Promise.all(
+    entrances.map(async ([entrance, hasDenied]) => {
+      await until(hasDenied)
+      // A slow machine only makes this later.
+      return performance.now() - startedAt < 5000 ? entrance : []
+    }),
+  )
+  expect(early.flat()).toEqual([])
 })
 
 test('an agent that has lost all others still doubts for a while after one has returned', async () => {

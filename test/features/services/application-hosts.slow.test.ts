@@ -6,6 +6,7 @@ import { writeKeyring } from '../../../src/agent/disk/keyring-file.ts'
 import { generateKey, type Keyring } from '../../../src/agent/keys/keyring.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
 import { callAgent } from '../../../src/cli/client/api.ts'
+import { Client } from '../../../src/client/client.ts'
 import type { Agent } from '../../../src/compose/agent.ts'
 import { freeAddress } from '../../harness/ports.ts'
 import { until } from '../../harness/until.ts'
@@ -41,10 +42,8 @@ async function startWebHost(name: string, args: readonly string[], overrides: ob
 }
 
 function waitForInstances(agent: Agent, count: number): Promise<void> {
-  return until(
-    async () =>
-      (await callAgent(`http://${agent.api}`, 'GET /v1/services', {})).services.length === count,
-  )
+  const client = new Client({ agents: agent.api })
+  return until(async () => (await client.services()).length === count)
 }
 
 test('application hosts offer services and take locks, refuse rows, and vanish without a trace', async () => {

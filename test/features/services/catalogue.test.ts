@@ -17,12 +17,15 @@ import { assertDefined } from '../../../src/base/assert.ts'
 import { isLockEvent } from '../../../src/locks/lock-event.ts'
 import { encodeServices } from '../../../src/reports/metadata/service-metadata.ts'
 import { encodeServiceHealth } from '../../../src/reports/metadata/service-health-metadata.ts'
-import { listClusterServices } from '../../../src/reports/service-instances.ts'
+import { listClusterServices, REJOIN_MS } from '../../../src/reports/service-instances.ts'
 import { createTestScope } from '../../agent/test-scope.ts'
 
 const WEB = { id: 'web', name: 'web', host: '', port: 80, tags: [], texts: [] }
 
-afterEach(() => void jest.restoreAllMocks())
+afterEach(() => {
+  jest.restoreAllMocks()
+  jest.useRealTimers()
+})
 
 /** Creates four simulated nodes and a catalogue on the first. */
 function createFixture() {
@@ -161,4 +164,25 @@ test('a failed gossip-only member is listed as down until it is forgotten', () =
   expect(findMember()).toMatchObject({ isDown: true })
   world.run(360_000)
   expect(findMember()).toBeUndefined()
+})
+
+test('just after its start, an agent waits for a service that it lacks, and answers once that appears', async () => {
+  jest.useFakeTimers({ doNotFake: ['nextTick', 'setImmediate'] })
+  const { catalogue, publish, runAndCollect } = createFixture()
+  catalogue.start()
+  const paths = ['/v1/health/service/web', '/v1/catalog/services']
+  const answered: unknown[] = []
+  for (const path of paths)
+    void getFromConsul(catalogue, path).then((response) => answered.push([path, response?.status]))
+  await turn()
+  await jest.advanceTimersByTimeAsync(REJOIN_MS / 2)
+  expect(answered).toEqual([])
+
+  publish('n2', SERVICES_METADATA_KEY, encodeServices([WEB]))
+  await runAndCollect()
+  await jest.advanceTimersByTimeAsync(0)
+  // Other services may still be missing from the list.
+  expect(answered).toEqual([[paths[0], 200]])
+  await jest.advanceTimersByTimeAsync(REJOIN_MS)
+  expect(answered).toEqual(paths.map((path) => [path, 200]))
 })

@@ -11,6 +11,7 @@ export const noServices: ServiceSources = {
     warmedUp: Promise.resolve(),
     isComplete: true,
     waitWhile: () => Promise.resolve(),
+    awaitRejoin: () => Promise.resolve(),
     getIndex: () => 1,
     flushChanges: () => undefined,
     getNodeHost: () => undefined,

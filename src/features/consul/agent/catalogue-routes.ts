@@ -130,6 +130,8 @@ function blockingQuery(
     if (index === catalogue.getIndex(scope))
       await catalogue.waitForChange(scope, waitMs, call.signal)
     else if (index) await catalogue.waitWhile(isUnknown, waitMs, call.signal)
+    const isList = subject === 'services' || subject === 'everything'
+    await catalogue.awaitRejoin(() => isList || isUnknown(), call.signal)
     if (isUnknown()) return textResponse(503, 'This agent has not synchronized with a peer yet')
     catalogue.flushChanges()
     const body = render(select(request, service), request)

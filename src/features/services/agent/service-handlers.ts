@@ -29,8 +29,12 @@ export function createServiceHandlers(services: ServiceSources): Pick<Handlers, 
     'GET /v1/services': async ({ query: { name, tag } }) => {
       const { catalogue } = services
       if (!catalogue.isComplete) await catalogue.warmedUp
-      const named = name === undefined ? catalogue.all : catalogue.getInstances(name)
-      const found = named.filter(({ tags }) => tag === undefined || tags.includes(tag))
+      const find = () =>
+        (name === undefined ? catalogue.all : catalogue.getInstances(name)).filter(
+          ({ tags }) => tag === undefined || tags.includes(tag),
+        )
+      await catalogue.awaitRejoin(() => name === undefined || find().length === 0)
+      const found = find()
       // A list of the whole cluster with only this agent's instances says that all others are gone.
       const isDenial = !found.some(({ node }) => name !== undefined || node !== catalogue.self.node)
       if (isDenial && !catalogue.isComplete) return unsynchronizedResponse('the services')

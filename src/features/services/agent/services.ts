@@ -60,7 +60,7 @@ export interface LocalServicesDeps {
 
 /** What request handlers need: the cluster's service catalogue, and this agent's own services. */
 export interface ServiceSources {
-  readonly catalogue: Omit<Catalogue, 'handleMemberEvent'>
+  readonly catalogue: Omit<Catalogue, 'start' | 'handleMemberEvent'>
   readonly local: Omit<LocalServices, 'restore' | 'drain' | 'close'>
 }
 

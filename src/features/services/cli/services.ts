@@ -7,9 +7,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { compareNatural } from '../../../base/natural-order.ts'
 import { escapeDeep, escapeText } from '../../../base/escape-text.ts'
 import type { ServiceEntry } from '../../../client/response-schemas.ts'
-import { SERVICE_DRAIN_DELAY_MS } from '../../../reports/service-instances.ts'
+import { REJOIN_MS, SERVICE_DRAIN_DELAY_MS } from '../../../reports/service-instances.ts'
 import type { QueryOptions } from '../../../cli/query-options.ts'
-import { callAgent, shortUrl } from '../../../cli/client/api.ts'
+import { callAgent, RESPONSE_TIMEOUT_MS, shortUrl } from '../../../cli/client/api.ts'
 import { followUntilStopped, MISSED_EVENTS_WARNING } from '../../../cli/client/follow.ts'
 import {
   createColours,
@@ -47,7 +47,12 @@ export async function listServices(
     : msg`No services are registered. Add one with ${command('service add web:8080')}.`
   const emptyMessage = renderMessage(hint, context.out.style)
   const list = async (): Promise<void> => {
-    const { services } = await callAgent(url, 'GET /v1/services', { name, tag: options.tag })
+    const { services } = await callAgent(
+      url,
+      'GET /v1/services',
+      { name, tag: options.tag },
+      { timeoutMs: RESPONSE_TIMEOUT_MS + REJOIN_MS },
+    )
     if (options.json !== true)
       printLine(
         context.out,
