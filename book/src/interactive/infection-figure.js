@@ -194,7 +194,7 @@
         times[frame + 1] ?? Infinity
       )
     );
-    const legend = `<g transform="translate(${width / 2 - 150} ${legendTop + 12})" text-anchor="start" font-size="13"><circle cx="4" r="4"/><text x="14" y="4">knows</text><circle cx="78" r="4" fill="none" stroke="currentColor"/><text x="88" y="4">does not</text><path d="M162 0h18" stroke="currentColor"/><text x="186" y="4">who told whom</text>` + (hasCrosses ? '<path d="M0 16l8 8m-8 0l8-8" stroke="currentColor"/><text x="14" y="24">is down, or has been since</text>' : "") + "</g>";
+    const legend = `<g transform="translate(${width / 2 - 150} ${legendTop + 12})" text-anchor="start" font-size="13"><circle cx="4" r="4"/><text x="14" y="4">knows</text><circle cx="78" r="4" fill="none" stroke="currentColor"/><text x="88" y="4">does not</text><path d="M162 0h18" stroke="currentColor"/><text x="186" y="4">who told whom</text>` + (hasCrosses ? '<path d="M0 16l8 8m-8 0l8-8" stroke="currentColor"/><text x="14" y="24">has stopped</text>' : "") + "</g>";
     return `<svg xmlns="http://www.w3.org/2000/svg" role="img" aria-label="Who told whom, as a tree for each protocol" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" fill="currentColor" font-family="Inter, system-ui, sans-serif" font-size="14" text-anchor="middle">${clock.join("")}${panels.join("")}${legend}</svg>`;
   }
   function renderTree({ colour, nodes, rings, edges = [] }, timed) {

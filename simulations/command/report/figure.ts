@@ -76,8 +76,8 @@ function createSvgFile(svg: string, title: string, command: string): string {
 
 export const HEADING_HEIGHT_PX = 32
 const HEADING_LINE_PX = 20
-/** The letters of a heading are larger than those that `wrapText` measures. */
-const HEADING_WIDTH_PX = (WIDE_PLOT_PX * 13) / 16
+/** The letters of a heading are larger than those that `wrapText` measures, and bold. */
+const HEADING_WIDTH_PX = 0.72 * WIDE_PLOT_PX
 
 function addHeadingSpace(tag: string, space: number): string {
   return tag

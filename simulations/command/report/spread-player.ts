@@ -178,7 +178,7 @@ export function renderSpreads(
     '<circle cx="78" r="4" fill="none" stroke="currentColor"/><text x="88" y="4">does not</text>' +
     '<path d="M162 0h18" stroke="currentColor"/><text x="186" y="4">who told whom</text>' +
     (hasCrosses
-      ? '<path d="M0 16l8 8m-8 0l8-8" stroke="currentColor"/><text x="14" y="24">is down, or has been since</text>'
+      ? '<path d="M0 16l8 8m-8 0l8-8" stroke="currentColor"/><text x="14" y="24">has stopped</text>'
       : '') +
     '</g>'
   return (

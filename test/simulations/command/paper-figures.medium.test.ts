@@ -76,7 +76,7 @@ test("the font has all characters of the product's own plots", () => {
 
 test('a long title wraps, and an empty one takes no space', async () => {
   const tops: string[] = []
-  for (const title of ['', 'Short', 'Long '.repeat(25)]) {
+  for (const title of ['', 'Short', 'Long '.repeat(17)]) {
     expect(await simulate('--protocols ./own.mjs --figure titled.svg --title', title)).toBe(0)
     tops.push(/viewBox="0 (\S+)/.exec(read('titled.svg'))?.[1] ?? '')
   }
