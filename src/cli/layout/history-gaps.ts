@@ -1,4 +1,5 @@
 /** Says what a survey of the agents has not read. */
+import { at } from '../../base/assert.ts'
 import { formatCount } from '../../base/quantity.ts'
 import type { HistoryResponse } from '../../client/history-schemas.ts'
 import { formatNameList } from './names.ts'
@@ -14,30 +15,32 @@ export function formatAbsentMembers(members: HistoryResponse['missing']): string
   return [...Map.groupBy(members, ({ code }) => code).values()]
     .map((group) => {
       const why = group.length > 1 && group[0]?.code === 'silent' ? 'no response' : group[0]?.why
-      return `${formatNameList(group.map(({ name }) => name))} (${why})`
+      return `${listNames(group)} (${why})`
     })
     .join('; ')
 }
 
 export function describeHistoryGaps({ missing, late, cut, omitted }: HistoryResponse): string[] {
-  const describe = (agents: HistoryResponse['late']) => {
-    const latest =
-      agents
-        .map(({ time }) => time)
-        .sort()
-        .at(-1) ?? ''
-    return { names: formatNameList(agents.map(({ name }) => name)), time: formatToSecond(latest) }
-  }
   const notes: string[] = []
   if (missing.length > 0) notes.push(`Not read: ${formatAbsentMembers(missing)}.`)
-  if (late.length > 0) {
-    const { names, time } = describe(late)
-    notes.push(`The history of ${names} is complete only from ${time}.`)
-  }
-  if (cut.length > 0) {
-    const { names, time } = describe(cut)
-    notes.push(`Too long: ${names} left out entries up to ${time}. Narrow the range to see them.`)
-  }
+  if (late.length > 0)
+    notes.push(`The history of ${listNames(late)} is complete only from ${describeTimes(late)}.`)
+  if (cut.length > 0)
+    notes.push(
+      `Too long: ${listNames(cut)} left out entries up to ${describeTimes(cut)}. Narrow the range to see them.`,
+    )
   if (omitted > 0) notes.push(`Too long: left out the first ${formatCount(omitted, 'line')}.`)
   return notes
+}
+
+function listNames(agents: readonly { readonly name: string }[]): string {
+  return formatNameList(agents.map(({ name }) => name))
+}
+
+/** Gives the first and the last of the agents' times, if they differ. */
+function describeTimes(agents: HistoryResponse['late']): string {
+  const sorted = agents.toSorted((a, b) => Date.parse(a.time) - Date.parse(b.time))
+  const [first, last] = [at(sorted, 0), at(sorted, sorted.length - 1)]
+  const [from, to] = [formatToSecond(first.time), formatToSecond(last.time)]
+  return from === to ? to : `between ${from} (${first.name}) and ${to} (${last.name})`
 }
