@@ -101,7 +101,11 @@ export function formatFailurePlan(plan: FailurePlan): string[] {
   const absent = [...down, ...lost]
   const remaining = failures.filter(({ kind, name }) => kind !== 'node' || !absent.includes(name))
   if (remaining.length > 0 || stopsAnything(stopped))
-    return [...absences, ...describeFailures(remaining)]
+    return [
+      ...absences,
+      ...(lost.length > 0 ? ['After that loss:'] : []),
+      ...describeFailures(remaining),
+    ]
   const further = absences.length === 0 ? '' : 'further '
   return [...absences, `No ${further}single failure stops ring changes, locks or QUORUM requests.`]
 }
