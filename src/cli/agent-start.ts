@@ -2,6 +2,7 @@
  * Implements `murmur agent`: validates the flags, environment and configuration file, then runs the
  * agent.
  */
+import { flushCompileCache } from 'node:module'
 import { loadConfiguration } from '../agent/configuration/configuration.ts'
 import { readBoundedFile } from '../agent/configuration/configuration-file.ts'
 import { renderErrorForOrigins } from '../agent/configuration/origins.ts'
@@ -59,6 +60,8 @@ export async function startAgent(
   // Most of the code is loaded only now, because the settings say whether a cache may be written.
   if (!configuration.ephemeral) await useCompileCache()
   const { runAgentProcess } = await import('../compose/agent-process.ts')
+  // Otherwise Node keeps a copy of the cache in memory until the agent exits.
+  flushCompileCache()
   const exitCode = await runAgentProcess(configuration, process, { warnings, misread })
   // The agent has already logged the cause, so the failure needs no message.
   if (exitCode !== 0) throw new CommandFailure('', exitCode)

@@ -48,6 +48,15 @@ test.each(COMMANDS)('$args.0 fills a cache in the home directory', ({ args }) =>
   expect(paths.filter((path) => !path.startsWith('/home/.murmur/'))).toEqual([])
 })
 
+test('an agent flushes its cache at its start, and not only at its exit', () => {
+  writeFileSync(
+    join(folder, 'stop.mjs'),
+    "export default () => process.kill(process.pid, 'SIGKILL')",
+  )
+  expect(run(AGENT)).toBeNull()
+  expect(listCachedFiles().length).toBeGreaterThan(0)
+})
+
 test.each(COMMANDS)(
   '$args.0 starts without a private directory, and caches nothing',
   ({ args }) => {
