@@ -241,7 +241,7 @@ test.each<[string, RingChange]>([
   ],
 ])('a live node cannot be %s', (_, change) => {
   expect(getBlockReasons(change)).toBe(
-    'n3 still answers; only nodes that are down can be removed or replaced',
+    'n3 still answers, or did a moment ago; only nodes that are down can be removed or replaced',
   )
 })
 
