@@ -70,7 +70,7 @@ import { usesSeries, withFreeDataDirectory } from './joining/local-directories.t
 import { LocalPeers, usesDefaultBind, withFreePort } from './joining/local-discovery.ts'
 import { identifyApplication, readLocalIdentity } from './joining/local-identity.ts'
 import { checkNotRefused, type Observer } from './joining/observation.ts'
-import { checkNoOtherRing } from './joining/other-rings.ts'
+import { announceBootstrap, checkNoOtherRing } from './joining/other-rings.ts'
 import { PredecessorWait } from './joining/predecessor.ts'
 import { ensureKeyring } from './joining/startup-keyring.ts'
 import { LoadedFeatures } from './loaded-features.ts'
@@ -402,7 +402,8 @@ class AgentStartup {
     const stored = opened.restoredRing.record?.record
     if (stored !== undefined && isEmbedded(configuration)) {
       const ringHosts = [...stored.members, ...stored.banned].map(({ hostId }) => hostId)
-      await checkNoOtherRing(peers, ringHosts)
+      const warn = createProgramWarning(configuration, this.options)
+      await checkNoOtherRing(peers, ringHosts, { warn, signal: this.options.signal })
     }
     return peers
   }
@@ -433,12 +434,13 @@ class AgentStartup {
       seeds.length === 0
         ? await watchFormerMembers(configuration, address, localHost, encryption?.cipher)
         : undefined
-    return async () => [
+    const observe: Observer = async () => [
       ...((await observeMembers?.()) ?? []),
       ...((await localPeers?.observe()) ?? []),
       ...(await this.observeSeries()),
       ...observations,
     ]
+    return localPeers ? announceBootstrap(localPeers, configuration, observe) : observe
   }
 
   private warnOfLocalPeers({ origins }: Configuration, text: MessageText): void {

@@ -9,6 +9,7 @@ import { MAX_LOCAL_AGENTS } from './registrations.ts'
 /** Each is added to the names. An agent of 0.13.0 sets only the first. */
 const RUNS = ''
 const HAS_RING = ' has a ring'
+const BOOTSTRAPS = ' bootstraps'
 const hasRingId = (ringId: string | undefined): string => ` has the ring ${ringId}`
 
 interface Addresses {
@@ -30,8 +31,9 @@ export class InstanceMarks {
   }
 
   /** `HAS_RING` is set after the ring's ID and removed before it, so it never stands alone. */
-  async set(ringId: string | undefined): Promise<void> {
-    const wanted = ringId === undefined ? [RUNS] : [RUNS, hasRingId(ringId), HAS_RING]
+  async set(ringId: string | undefined, isBootstrapping: boolean): Promise<void> {
+    const ring = ringId === undefined ? [] : [hasRingId(ringId), HAS_RING]
+    const wanted = [RUNS, ...(isBootstrapping ? [BOOTSTRAPS] : []), ...ring]
     for (const suffix of wanted) {
       const names = this.names.map((name) => name + suffix)
       if (!this.removals.has(suffix))
@@ -57,8 +59,9 @@ export class InstanceMarks {
   async compareRing(
     other: Address,
     ringId: string | undefined,
-  ): Promise<'same' | 'other' | 'none'> {
-    if (!(await this.has(other, HAS_RING))) return 'none'
+  ): Promise<'same' | 'other' | 'unknown' | 'none'> {
+    if (!(await this.has(other, HAS_RING)))
+      return (await this.has(other, BOOTSTRAPS)) ? 'unknown' : 'none'
     if (await this.has(other, hasRingId(ringId))) return 'same'
     // It may have removed both marks in between.
     return (await this.has(other, HAS_RING)) ? 'other' : 'none'

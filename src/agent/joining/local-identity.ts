@@ -29,9 +29,11 @@ const LocalIdentitySchema = v.object({
   /** Whether the agent has no ring, and started without stored peers. */
   isNew: v.optional(v.boolean()),
   hasRing: v.optional(v.boolean()),
+  /** Whether the agent may get a ring without looking for the others again. */
+  isBootstrapping: v.optional(v.boolean()),
   /** The setting of that name. */
   expect: v.optional(v.number()),
-  /** Absent while the agent has neither a stored identity nor a ring. */
+  /** May be absent while the agent has neither a stored identity nor a ring. */
   hostId: v.optional(v.string()),
   /** The host IDs of its stored peers. */
   peers: v.optional(v.array(v.string())),

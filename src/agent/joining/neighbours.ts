@@ -61,8 +61,8 @@ export function describeRunning(
 }
 
 /**
- * Returns the instances of this program that have another ring. Only a recovery separates former
- * members, and they must meet, so that the new ring fences those that it has removed.
+ * Returns the instances of this program that have another ring, or may be getting one. Only a recovery
+ * separates former members, and they must meet, so that the new ring fences those that it has removed.
  *
  * @param ringHosts the nodes that this agent's stored ring names
  */
@@ -74,30 +74,37 @@ export function selectOtherRings(
   const isFormerPeer = (each: Registration): boolean =>
     ringHosts.includes(each.hostId ?? '') || (each.ephemeral === true && haveMet(self, each))
   const related = [self, ...running.filter(isFormerPeer)].map(({ ringId }) => ringId)
-  return running.filter(
-    (each) =>
-      each.ringId !== undefined && !related.includes(each.ringId) && areOneProgram(self, each),
-  )
+  const hasOtherRing = (each: Registration): boolean =>
+    each.ringId === undefined
+      ? each.isBootstrapping === true && !isFormerPeer(each)
+      : !related.includes(each.ringId)
+  return running.filter((each) => hasOtherRing(each) && areOneProgram(self, each))
 }
 
-/** A running instance of this program that has another ring. */
+/** A running instance of this program that has another ring, or may be getting one. */
 export interface OtherRing {
   readonly address: Address
   /** A clause without a full stop. */
   readonly what: string
-  readonly isEphemeral: boolean
+  readonly kind: 'stored' | 'ephemeral' | 'unknown'
 }
+
+const MAY_BOOTSTRAP = 'may be bootstrapping another one'
 
 export function describeOtherRing(other: Registration): OtherRing {
-  const { address, dataDir, ephemeral = false } = other
+  const { address, dataDir, ephemeral = false, ringId } = other
+  if (ringId === undefined)
+    return { address, what: `${describeAgent(other)} ${MAY_BOOTSTRAP}`, kind: 'unknown' }
   const source = dataDir === undefined ? '' : `, from ${dataDir}`
   const what = `${describeAgent(other)} runs with another one${source}`
-  return { address, what, isEphemeral: ephemeral }
+  return { address, what, kind: ephemeral ? 'ephemeral' : 'stored' }
 }
 
-export function describeHiddenRing(address: Address): OtherRing {
-  const what = `the agent at ${address} runs this program with another one, under another user or home directory`
-  return { address, what, isEphemeral: false }
+export function describeHiddenRing(address: Address, isUnknown: boolean): OtherRing {
+  const agent = `the agent at ${address}, under another user or home directory,`
+  return isUnknown
+    ? { address, what: `${agent} ${MAY_BOOTSTRAP}`, kind: 'unknown' }
+    : { address, what: `${agent} runs this program with another one`, kind: 'stored' }
 }
 
 /** @param stored the last agent of each data directory that has a named ring */

@@ -1,7 +1,11 @@
 /** An observation that may keep an agent from bootstrapping a ring, and the error if it refuses a start. */
 import { createAdvice, type AdvisedStep } from '../../base/advice.ts'
 import { msg, type MessageText } from '../../base/message.ts'
-import { judgeBootstrap, type ObservationKind } from '../../cluster/bootstrap-verdict.ts'
+import {
+  judgeBootstrap,
+  type BootstrapVerdict,
+  type ObservationKind,
+} from '../../cluster/bootstrap-verdict.ts'
 import type { Finding } from '../../reports/finding.ts'
 import type { Configuration } from '../configuration/configuration.ts'
 import { OperatorError } from '../failure.ts'
@@ -32,16 +36,23 @@ export function createObservation(
   return { kind, what, steps: createAdvice(...advice).steps }
 }
 
-/** Returns the observation for which the verdict refuses the bootstrap that these settings ask for. */
-export function findRefusal<Observation extends { readonly kind: ObservationKind }>(
+/** Judges the bootstrap that these settings ask for. Returns undefined if they ask for none. */
+export function judgeOwnBootstrap<Observation extends { readonly kind: ObservationKind }>(
   { new: isNew, expect, ephemeral }: Configuration,
   observations: readonly Observation[],
-): Observation | undefined {
+): BootstrapVerdict<Observation> | undefined {
   if (!isNew && expect === 0) return undefined
   const byExpect = expect === 1 ? 'alone' : 'together'
-  const request = { trigger: isNew ? 'new' : byExpect, isEphemeral: ephemeral } as const
-  const { action, reason } = judgeBootstrap(request, observations)
-  return action === 'refuse' ? reason : undefined
+  return judgeBootstrap({ trigger: isNew ? 'new' : byExpect, isEphemeral: ephemeral }, observations)
+}
+
+/** Returns the observation for which the verdict refuses that bootstrap. */
+export function findRefusal<Observation extends { readonly kind: ObservationKind }>(
+  configuration: Configuration,
+  observations: readonly Observation[],
+): Observation | undefined {
+  const verdict = judgeOwnBootstrap(configuration, observations)
+  return verdict?.action === 'refuse' ? verdict.reason : undefined
 }
 
 /**

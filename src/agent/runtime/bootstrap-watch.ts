@@ -5,7 +5,7 @@ import { observeUnmetSeeds } from '../operator/silent-seeds.ts'
 import type { ApiSources } from '../api/sources.ts'
 import { renderForOrigins } from '../configuration/origins.ts'
 import type { Host } from '../feature.ts'
-import type { HostObservation } from '../joining/observation.ts'
+import { judgeOwnBootstrap, type HostObservation } from '../joining/observation.ts'
 import type { AgentComponents } from './components.ts'
 
 /** Shorter than the time for which a node waits before it bootstraps. */
@@ -39,6 +39,9 @@ export function watchBootstrap(
     )
     if (JSON.stringify(facts) !== reported) sources.command({ kind: 'holdBootstrap', facts })
     reported = JSON.stringify(facts)
+    // No observation holds a node that has voted.
+    const isFree = judgeOwnBootstrap(configuration, observed)?.action === 'bootstrap'
+    void localPeers?.showBootstrap(isFree || sources.ring().votedDigest !== '', node.self)
   }
   report(observations)
   if (reported === '[]' && localPeers === undefined) return

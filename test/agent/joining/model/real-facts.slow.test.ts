@@ -24,6 +24,10 @@ const INSTANCE = `
     agent.joinToken().then((token) => process.send({ token }), () => {})
     agent.on('ring.changed', report)
     report()
+    const unsubscribe = agent.on('ring.changed', () => {
+      unsubscribe()
+      if (process.env.HANGS) process.kill(process.pid, 'SIGSTOP')
+    })
     process.on('message', () => agent.stop('now').then(() => process.exit()))
   }
 `
@@ -35,9 +39,9 @@ const createDriver = (steps: string): string => `
   import { setTimeout as sleep } from 'node:timers/promises'
   const base = process.cwd()
   const children = []
-  function start(settings, { script = 'web', home = 'home', cwd = script } = {}) {
+  function start(settings, { script = 'web', home = 'home', cwd = script, env } = {}) {
     for (const folder of [cwd, home]) fs.mkdirSync(folder, { recursive: true })
-    const options = { cwd, env: { ...process.env, HOME: base + '/' + home }, stdio: 'ignore' }
+    const options = { cwd, env: { ...process.env, HOME: base + '/' + home, ...env }, stdio: 'ignore' }
     const child = fork(base + '/' + script + '.mjs', [JSON.stringify(settings)], options)
     const exited = once(child, 'exit')
     const seen = {}
@@ -142,6 +146,39 @@ testIfIsolated.each([
       await start({ expect: 1, cluster: 'staging' }, { cwd: 'staging' }).get('ring')
       return [...outcomes, await start({ expect: 1 }).get('start')]`,
     expected: [...Array.from({ length: 3 }, () => ['application.unclear', true]).flat(), 'started'],
+  },
+  {
+    name: 'an instance with a stored ring waits for one that hangs before it shows its new ring',
+    steps: `
+      await storeRing({ expect: 1 })
+      const outcomes = []
+      for (const options of [{ cwd: 'service' }, { cwd: 'theirs', home: 'other' }]) {
+        const hung = start({ expect: 1 }, { ...options, env: { HANGS: '1' } })
+        await hung.get('ring')
+        const stored = start({ expect: 1 })
+        await Promise.race([stored.get('warned'), stored.get('start')])
+        hung.child.kill('SIGCONT')
+        outcomes.push(await stored.get('start'))
+        if (stored.seen.start === 'started') break
+        await hung.stop()
+      }
+      return outcomes`,
+    expected: ['application.unclear', 'application.unclear'],
+  },
+  {
+    name: 'an instance that waits for others to bootstrap gives way to a stored ring',
+    steps: `
+      await storeRing({ expect: 1 })
+      const outcomes = []
+      for (const options of [{ cwd: 'theirs', home: 'other' }, { cwd: 'service' }]) {
+        const waiting = start({ expect: 3 }, options)
+        await waiting.get('start')
+        const stored = start({ expect: 1 })
+        outcomes.push(await stored.get('start'))
+        await Promise.all([stored.stop(), waiting.stop()])
+      }
+      return outcomes`,
+    expected: ['started', 'started'],
   },
   {
     name: 'of two stored rings that start together, exactly one runs',
