@@ -16,7 +16,7 @@ import { identifyProgram } from './likeness.ts'
 import { identifyApplication, readLocalIdentity } from './local-identity.ts'
 import { checkNotRefused, createObservation } from './observation.ts'
 import { ProgramClaim } from './program-claim.ts'
-import { isLasting } from './registrations.ts'
+import { isLasting, isTemporary } from './registrations.ts'
 
 const POLL_MS: Millis = 250
 /** Over twice the time that the manual asks a process manager to give an instance to stop. */
@@ -71,18 +71,21 @@ export class PredecessorWait {
   /**
    * A deployment may give a program another working directory, or delete its data directory, so it
    * also claims its script and its cluster's name. Processes of one stored ring share that claim.
+   * Parallel tests look like a reload, except that their files or homes are temporary.
    *
    * @param scope releases the claim
    * @throws {OperatorError} new.again, if another process has not stopped in time, or has peers
    */
   async claimProgram(scope: Scope): Promise<ProgramClaim | undefined> {
     const { configuration } = this
-    const { bind, dataDir, ephemeral } = configuration
+    const { bind, dataDir, ephemeral, keyring } = configuration
     const program = identifyProgram(await readLocalIdentity(configuration, openEphemeralState()))
-    if (program === undefined || !isLasting(resolve(dataDir), process.env['HOME'] ?? ''))
+    const home = process.env['HOME'] ?? ''
+    const paths = ephemeral ? [dataDir, keyring] : [dataDir]
+    if (program === undefined || !paths.every((path) => isLasting(resolve(path), home)))
       return undefined
     const ringId = ephemeral ? undefined : (await readNodeManifest(dataDir))?.ringId
-    const claim = new ProgramClaim(program, ringId)
+    const claim = new ProgramClaim(isTemporary(home) ? `${program} under ${home}` : program, ringId)
     scope.defer(() => claim.release())
     for (;;) {
       const other = await claim.findPredecessor(splitValidAddress(bind)[1])

@@ -40,10 +40,12 @@ export async function readRunning(home: string, probes: boolean): Promise<Regist
   return found.toSorted((a, b) => (isOlder(a, b) ? -1 : 1))
 }
 
+export function isTemporary(path: string): boolean {
+  return [tmpdir(), resolveLinks(tmpdir())].some((root) => path.startsWith(join(root, sep)))
+}
+
 /** Tests keep their rings in the temporary directory. Those neither count nor give way in a real home. */
 export function isLasting(dataDir: string | undefined, home: string): dataDir is string {
-  const roots = [tmpdir(), resolveLinks(tmpdir())].map((root) => join(root, sep))
-  const isTemporary = (path: string): boolean => roots.some((root) => path.startsWith(root))
   return dataDir !== undefined && (!isTemporary(dataDir) || isTemporary(home))
 }
 

@@ -118,6 +118,21 @@ testIfIsolated.each([
     expected: [...Array.from({ length: 4 }, () => ['waits', '7946']).flat(), 'started', 'started'],
   },
   {
+    name: 'parallel tests with `new` do not wait, if each has a temporary home, directory or key',
+    steps: `
+      const settings = { new: true, ephemeral: true }
+      fs.mkdirSync('keys')
+      const env = { HOME: '/dev/null' }
+      const tests = [1, 2].flatMap((i) => [
+        start(settings, { cwd: 'a' + i, home: 'home' + i }),
+        start({ ...settings, keyring: base + '/keys/' + i }, { env: { ...env, TMPDIR: base + '/keys' } }),
+        start(settings, { cwd: 'c' + i, env }),
+      ])
+      for (const each of tests) await Promise.race([each.get('warned'), each.get('start')])
+      return tests.map(({ seen }) => seen.start ?? 'waits')`,
+    expected: Array.from({ length: 6 }, () => 'started'),
+  },
+  {
     name: 'a reload with `new` into another directory is refused if the ring has other members',
     steps: `
       const first = start({ new: true })
