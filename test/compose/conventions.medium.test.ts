@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { PassThrough, Readable } from 'node:stream'
 import { assertDefined } from '../../src/base/assert.ts'
 import { Client } from '../../src/client/index.ts'
-import { Node } from '../../src/entry/core.ts'
+import { Gossip, Node } from '../../src/entry/core.ts'
 import { TcpRpc } from '../../src/entry/data-plane.ts'
 import { createMembership } from '../../src/entry/gossip.ts'
 import { LevelStorage, LevelWal, MemoryStorage } from '../../src/entry/storage.ts'
@@ -71,6 +71,7 @@ test('an unknown option is an error before any effect', async () => {
   const rooms = await agent.share('rooms', { parts: 1 })
   const store = await createStore()
   const { client, requests } = connectToSilentAgent()
+  const rpc = new TcpRpc({} as never)
   const directory = join(base, 'unopened')
   const calls: Record<string, Call> = {
     ...listWaitingCalls(client),
@@ -100,6 +101,9 @@ test('an unknown option is an error before any effect', async () => {
     LevelStorage: (options) => LevelStorage.open(directory, options),
     LevelWal: (options) => LevelWal.open(directory, options),
     TcpRpc: (options) => new TcpRpc(options),
+    'rpc.ask': (options) => rpc.ask('127.0.0.1:1', 'x', BYTES, options),
+    'rpc.open': (options) => rpc.open('127.0.0.1:1', 'x', BYTES, options),
+    Gossip: (options) => new Gossip(options, 0),
     Node: (options) => new Node(options, 0),
     openLog: (options) => openLog(options),
     loadConfiguration: (options) => loadConfiguration(options),

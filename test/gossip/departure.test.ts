@@ -1,7 +1,7 @@
 /** Tests what a node writes to its disk before it stops. */
 import { expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.ts'
-import { Gossip } from '../../src/gossip/gossip.ts'
+import { Gossip, pickGossipOptions } from '../../src/gossip/gossip.ts'
 import { createGossipSettings } from '../../src/gossip/settings.ts'
 import { GOSSIP_STORAGE_KEYS } from '../../src/gossip/table/persisted-state.ts'
 import { createTestIdentity } from './fixture.ts'
@@ -10,14 +10,14 @@ test.each(['drain', 'leave'] as const)(
   'a %s writes the member changes that wait for their batch',
   (kind) => {
     const gossip = new Gossip(
-      {
+      pickGossipOptions({
         ...createTestIdentity(0),
         settings: createGossipSettings('lan'),
         cluster: 'test',
         restored: null,
         wall: 1_800_000_000_000,
         random: Random.from(1),
-      },
+      }),
       0,
     )
     for (const effect of gossip.command({ kind: 'start' }, 0))

@@ -22,7 +22,7 @@ import { ClientConnection } from './rpc-client.ts'
 import type { RpcHandshake } from './rpc-handshake.ts'
 import { RPC_MAGIC } from './rpc-handshake.ts'
 import type { Traffic } from './rpc-socket.ts'
-import { checkOptions } from '../../../../base/option-names.ts'
+import { checkOptions, type OptionNames } from '../../../../base/option-names.ts'
 
 /**
  * Enough for two lanes to each node of a 1,000-node cluster. At the limit, opening a connection
@@ -58,6 +58,13 @@ export interface RpcOptions {
    * @internal
    */
   readonly links?: LinkObserver | undefined
+}
+
+const CALL_OPTIONS: OptionNames<CallOptions> = {
+  timeout: true,
+  lane: true,
+  isOrdered: 'internal',
+  bodyPrefix: 'internal',
 }
 
 /** An `Rpc` over TCP. */
@@ -131,6 +138,7 @@ export class TcpRpc implements Rpc {
     body: Uint8Array,
     options: CallOptions,
   ): Promise<Uint8Array> {
+    checkOptions(options, CALL_OPTIONS)
     const { timeout, lane = '', isOrdered = false, bodyPrefix } = options
     const key = `${to} ${lane}`
     const held = isOrdered ? this.heldRequests.get(key) : undefined
@@ -146,8 +154,10 @@ export class TcpRpc implements Rpc {
     to: Address,
     method: string,
     body: Uint8Array,
-    { timeout }: CallOptions,
+    options: CallOptions,
   ): AsyncGenerator<StreamChunk, void, undefined> {
+    checkOptions(options, CALL_OPTIONS)
+    const { timeout } = options
     return openResumableStream(
       (from) => this.openStreamConnection(to, method, body, from, timeout),
       timeout,
