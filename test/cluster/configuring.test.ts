@@ -98,13 +98,13 @@ describe('altering the replication of a keyspace', () => {
     expect(done.record.moves).toEqual([])
   })
 
-  test('streams nothing when the replication factor is lowered', () => {
+  test('refills the remaining replicas when the replication factor is lowered to one', () => {
     const prepared = applyChanges(ringWithKeyspace, [alter(1)])
     const { targets } = getAffectedReplicas(
       prepared.record,
       prepared.record.moves[0] ?? throwNotStarted(),
     )
-    expect(targets).toEqual([])
+    expect(targets).toEqual(prepared.record.members.map(({ hostId }) => hostId))
     const done = finishMoves(prepared)
     const { replication } = done.record.keyspaces[0] ?? throwNotStarted()
     expect(new Placement(getTokenRing(done.record), replication).replicasAt(0)).toHaveLength(1)
