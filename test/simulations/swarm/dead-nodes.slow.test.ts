@@ -21,3 +21,19 @@ test('a batch of joins makes way for a removal, and is not banned', async () => 
     counts: { 'aborts from prepare': 2 },
   })
 })
+
+test('two replicas become one although a source of the refills dies', async () => {
+  const alter = { kind: 'alter', replicationFactor: 1 } as const
+  const removal = { kind: 'remove', node: 'n2', loseData: true } as const
+  const steps = [
+    { at: 1000, action: { kind: 'request', by: 'n1', request: alter } },
+    { at: 1000, action: { kind: 'await stage', stage: 'prepare' } },
+    { at: 1800, action: { kind: 'crash', nodes: ['n2'] } },
+    { at: 16_000, action: { kind: 'request', by: 'n1', request: removal } },
+  ] as const
+  const scenario = { ...drawDeadNodes(66), replicationFactor: 2, steps, faultPhase: 18_000 }
+  expect(await tryRingScenario(scenario, 1)).toMatchObject({
+    violation: null,
+    counts: { 'aborts from prepare': 1, 'alter read-new': 1 },
+  })
+})
