@@ -83,8 +83,8 @@ export function refuseWithoutRing(
 }
 
 /** Mentions --wait because operators also submit changes while the ring is still bootstrapping. */
-const BOOTSTRAP_ADVICE = msg`To create a ring, run ${command('cluster bootstrap')}. Add --wait to block until the ring
-    exists.`
+const BOOTSTRAP_ADVICE = msg`To create a ring, or to wait for one that is being created, run
+    ${command('cluster bootstrap --wait')}.`
 
 /** An agent that gets this asks the voters for their epoch, and decides again. */
 export const UNCONFIRMED_RECORD = refuse(
