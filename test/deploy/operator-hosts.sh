@@ -71,22 +71,26 @@ await_settled() {
   on $operator "node $WORK/murmur/await-settled.mjs $WORK/murmur/dist/client/index.js ${#members[@]} $*"
 }
 
-# step FUNCTION: runs a procedure, and checks the cluster afterwards. Then it writes more rows.
-step() {
+# run_procedure FUNCTION [CHECK]: shows the output of both only if one fails.
+run_procedure() {
   local from=$SECONDS
   trap 'report_failure '"$1" EXIT
-  {
-    "$1"
-    await_settled
-    if [ -e "$(home $operator)/rows.csv" ]; then
-      on $operator 'murmur kv verify shop rows.csv --consistency ALL'
-      write_rows "$1"
-    fi
-  } >"$WORK/step.log" 2>&1
+  { "$1"; "${2:-true}" "$1"; } >"$WORK/step.log" 2>&1
   trap - EXIT
   passed=$((passed + 1))
   echo "ok      $1 ($((SECONDS - from)) s)"
 } 3>&1
+
+# step FUNCTION: runs a procedure, and checks the cluster afterwards. Then it writes more rows.
+step() { run_procedure "$1" check_cluster; }
+
+check_cluster() { # PREFIX
+  await_settled
+  if [ -e "$(home $operator)/rows.csv" ]; then
+    on $operator 'murmur kv verify shop rows.csv --consistency ALL'
+    write_rows "$1"
+  fi
+}
 
 report_failure() {
   echo "FAILED  $1"
