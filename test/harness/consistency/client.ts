@@ -27,6 +27,8 @@ export interface WorkloadClientDeps {
   readonly urls: () => readonly string[]
   /** Milliseconds to wait after each operation. */
   readonly pause: number
+  /** The API token, if the agents require one. */
+  readonly token?: string | undefined
 }
 
 export class WorkloadClient {
@@ -110,11 +112,12 @@ export class WorkloadClient {
   }
 
   private async sendRequest(row: number, level: string, init: RequestInit): Promise<unknown> {
-    const { ledger, random, urls } = this.deps
+    const { ledger, random, urls, token } = this.deps
     const key = encodeURIComponent(ledger.keys[row] ?? '')
     const url = `${random.pick(urls())}/v1/kv/shop/${key}?level=${level}${this.seen}`
     const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS)
-    const response = await fetch(url, { ...init, signal }).catch(() => undefined)
+    const headers = token === undefined ? {} : { authorization: `Bearer ${token}` }
+    const response = await fetch(url, { ...init, headers, signal }).catch(() => undefined)
     const body: unknown = await response?.json().catch(() => undefined)
     if (response?.ok === true && body !== undefined) return body
     const parsed = v.safeParse(errorResponse, body)
