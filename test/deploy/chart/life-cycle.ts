@@ -12,18 +12,22 @@ import { isDeepStrictEqual } from 'node:util'
 import { assertDefined } from '../../../src/base/assert.ts'
 import { Client } from '../../../src/client/index.ts'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
-import { waitForExit } from '../../harness/live-cluster.ts'
+import { waitForExit, type CommandResult } from '../../harness/live-cluster.ts'
 import { buildCommit, LAST_RELEASE } from '../../harness/release-builds.ts'
 import { until } from '../../harness/until.ts'
+import { UpgradeLoad } from '../../released/upgrade-load.ts'
 import { Kubelet, STORAGE_CLASS, provisionVolumes } from './kubelet.ts'
 import { NAMESPACE, callKubernetes, listObjects } from './kubernetes.ts'
 import type { Claim, Pod, StatefulSet } from './kubernetes.ts'
 import { ROOT, createPodNetwork, loadImage } from './pod-sandbox.ts'
+import { WebTier } from './web-tier.ts'
 
 const ZONES = ['a', 'b', 'c']
 const CONTROLLERS =
   'statefulset,job,serviceaccount,resourcequota,persistentvolume-binder,pvc-protection,garbagecollector,disruption'
 const STATEFUL_SETS = '/apis/apps/v1/namespaces/default/statefulsets'
+/** The findings that report the load of the test machine. */
+const BUSY_MACHINE = ['node.stalled', 'cluster.overloaded']
 const ROWS_PER_STEP = 20
 /** On a busy machine, a replica may pause for longer than the default timeout. */
 const ROW_OPTIONS = { level: 'ALL', timeout: 30_000 } as const
@@ -68,11 +72,19 @@ const upgrade = (flags: string, expectedCode = 0): Promise<void> =>
 const listPodNames = (): string[] =>
   ZONES.flatMap((rack) => Array.from({ length: podsPerRack }, (_, i) => `orders-${rack}-${i}`))
 
+/** Runs the command in a pod. */
+async function runMurmur(args: string, expectedCode = 0): Promise<CommandResult> {
+  const result = await kubelet.getPod('orders-a-0').exec(['murmur', ...args.split(' ')])
+  assert.equal(result.code, expectedCode, `murmur ${args}\n${result.out}${result.err}`)
+  return result
+}
+
+const readToken = (): string => readFileSync(join(home, 'token'), 'utf8').trim()
+
 function connect(): Client {
-  const token = readFileSync(join(home, 'token'), 'utf8').trim()
   return new Client({
     agents: [`http://${kubelet.getPod('orders-a-0').sandbox.address}:7980`],
-    token,
+    token: readToken(),
     timeout: REQUEST_TIMEOUT_MS,
   })
 }
@@ -102,8 +114,8 @@ async function waitUntilEqual(observe: () => unknown, expected: unknown): Promis
   await until(matches, JSON.stringify(expected))
 }
 
-/** Waits until the ring has converged on the wanted pods and the doctor finds nothing. */
-async function waitUntilHealthy(): Promise<void> {
+/** Waits until the ring has converged on the wanted pods and the doctor finds nothing but `tolerated`. */
+async function waitUntilHealthy(tolerated: readonly string[] = []): Promise<void> {
   const names = listPodNames()
   await waitUntilEqual(
     () => kubelet.pods.map(({ pod, isServing }) => isServing && pod.metadata.name).sort(),
@@ -118,10 +130,7 @@ async function waitUntilHealthy(): Promise<void> {
       return {
         settled,
         nodes: members.map(({ name, state, liveness }) => `${name} ${state} ${liveness}`).sort(),
-        // These two findings report the load of the test machine.
-        findings: findings.filter(
-          ({ code }) => code !== 'node.stalled' && code !== 'cluster.overloaded',
-        ),
+        findings: findings.filter(({ code }) => ![...BUSY_MACHINE, ...tolerated].includes(code)),
       }
     },
     { settled: true, nodes: names.map((name) => `${name} normal up`), findings: [] },
@@ -153,6 +162,8 @@ function assertRacksShareNoZone(): void {
 
 interface RolloutOptions {
   readonly maxUnavailable?: number
+  /** The codes of the findings that may remain. */
+  readonly tolerated?: readonly string[]
   /** What the operator does after the restarts. */
   readonly finish?: () => Promise<void>
 }
@@ -162,7 +173,7 @@ interface RolloutOptions {
  */
 async function rollOut(
   command: () => Promise<void>,
-  { maxUnavailable = 1, finish }: RolloutOptions = {},
+  { maxUnavailable = 1, tolerated, finish }: RolloutOptions = {},
 ): Promise<void> {
   const hostIds = await listHostIds()
   const oldPods = kubelet.pods
@@ -174,7 +185,7 @@ async function rollOut(
   assert.equal(fewestServing, oldPods.length - maxUnavailable)
   assert.ok(oldPods.every(({ isFinished }) => isFinished))
   await finish?.()
-  await waitUntilHealthy()
+  await waitUntilHealthy(tolerated)
   assert.deepEqual(await listHostIds(), hostIds)
 }
 
@@ -239,27 +250,46 @@ async function installPreviousRelease(): Promise<void> {
     ${docCommand('kubectl create secret')}
     helm install orders ${previous}/deploy/helm --set image=previous,secret=orders-keys,tls=false ${racksFlag([1, 1, 1])} --timeout 10m`)
   await waitUntilHealthy()
-  const create = ['murmur', 'keyspace', 'create', 'shop', '--replication', 'dc1=3', '--wait']
-  const { code, err } = await kubelet.getPod('orders-a-0').exec(create)
-  assert.equal(code, 0, err)
+  await runMurmur('keyspace create shop --replication dc1=3 --wait')
 }
 
+/** Upgrades under load, as the changelog says, and rolls back once before the feature level rises. */
 async function upgradeUnderMemoryQuota(): Promise<void> {
   await runScript('kubectl create quota memory --hard requests.memory=100Gi,limits.memory=100Gi')
   await runScript('kubectl wait quota memory --for jsonpath={.status.used} --timeout 5m')
-  await rollOut(() => upgrade('--set image=current'), { finish: raiseFeatureLevel })
+  const listMembers = () => kubelet.pods.filter(({ pod }) => pod.metadata.labels?.['murmur/rack'])
+  const urls = (): string[] =>
+    listMembers().flatMap((it) => (it.isServing ? `http://${it.sandbox.address}:7980` : []))
+  const load = new UpgradeLoad({ urls, token: readToken() })
+  const web = new WebTier()
+  const { out: joinToken } = await runMurmur('cluster join-token --quiet')
+  await web.start('previous', joinToken, () => listMembers().map(({ sandbox }) => sandbox.address))
+  await load.start()
+
+  const upgradeImage = () => upgrade('--set image=current')
+  await rollOut(upgradeImage, { tolerated: ['features.unused'] })
+  await rollOut(() => runScript('helm rollback orders 1 --timeout 10m'))
+  await rollOut(upgradeImage, {
+    finish: async () => {
+      await runMurmur('config upgrade', 1)
+      await web.renew('current')
+      await raiseFeatureLevel()
+    },
+  })
+  assert.deepEqual(await load.finish(), [])
+  const { requests, failures } = await web.finish()
+  assert.deepEqual(failures, [])
+  console.log(JSON.stringify({ ...load.summarize(), requests }))
 }
 
-/** Follows the doctor's advice, if this build has a level above that of the previous release. */
+/** Follows the doctor's advice. */
 async function raiseFeatureLevel(): Promise<void> {
-  if ((await connect().cluster()).features === MAX_FEATURE_LEVEL) return
   await waitUntilEqual(async () => {
     const { findings } = await connect().doctor()
     return findings.some(({ code }) => code === 'features.unused')
   }, true)
-  const pod = kubelet.getPod('orders-a-0')
-  const { code, err } = await pod.exec(['murmur', 'config', 'upgrade', '--wait'])
-  assert.equal(code, 0, err)
+  await runMurmur('config upgrade --wait')
+  assert.equal((await connect().cluster()).features, MAX_FEATURE_LEVEL)
 }
 
 async function rejectUnsafeUpgrades(): Promise<void> {
