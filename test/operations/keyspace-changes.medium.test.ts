@@ -1,12 +1,16 @@
 /** A keyspace change loses no rows or replicas that the operator has not given up. */
-import { expect, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
+import * as v from 'valibot'
 import { serveChange } from '../../src/agent/api/changes.ts'
 import type { HttpResponse } from '../../src/agent/api/http-response.ts'
 import { configurationOf } from '../../src/agent/configuration/configuration.ts'
 import { readClusterState } from '../../src/agent/operator/operator-sources.ts'
 import { assertDefined } from '../../src/base/assert.ts'
 import { LOAD_METADATA_KEY, STORE_KIND_METADATA_KEY } from '../../src/base/metadata-keys.ts'
-import { MAX_REQUESTS_PER_NODE } from '../../src/cluster/change-request.ts'
+import { formatBytes } from '../../src/base/quantity.ts'
+import { formatDryRun } from '../../src/cli/layout/changes.ts'
+import { getResponseSchema } from '../../src/client/route-types.ts'
+import { MAX_REQUESTS_PER_NODE, type RingChange } from '../../src/cluster/change-request.ts'
 import { encodeLoad, hashKeyspace } from '../../src/cluster/changes/wire/load-metadata.ts'
 import { findKeyspace } from '../../src/cluster/keyspace.ts'
 import { listDropEpochs } from '../../src/cluster/plan/supersession.ts'
@@ -21,14 +25,22 @@ const create = (dc1: number) =>
   ({ kind: 'create', keyspace: 'shop', replication: { dc1 } }) as const
 
 /** Forms a ring of n1 to n3 that stores rows, and has the keyspace `shop`. */
-async function createRing(replication: Record<string, number>, settings = {}) {
-  const cluster = new AssembledCluster(3)
+async function createRing(
+  replication: Record<string, number>,
+  settings = {},
+  { storeKind = 'kv', tieBreaker = '' } = {},
+) {
+  // A tie-breaker joins after the bootstrap.
+  const cluster = new AssembledCluster(tieBreaker === '' ? 3 : 2)
   const { world } = cluster
   for (const name of ['n1', 'n2', 'n3'])
-    world.add(name, { dc: name === 'n3' && 'dc2' in replication ? 'dc2' : 'dc1' })
+    world.add(name, {
+      dc: name === 'n3' && 'dc2' in replication ? 'dc2' : 'dc1',
+      tieBreaker: name === tieBreaker,
+    })
   const start = (name: string): void => {
     const agent = cluster.start(name, settings)
-    agent.call(() => agent.publish(STORE_KIND_METADATA_KEY, Buffer.from('kv')))
+    agent.call(() => agent.publish(STORE_KIND_METADATA_KEY, Buffer.from(storeKind)))
   }
   const send = async (request: OperatorRequest, at = 'n1'): Promise<HttpResponse | undefined> => {
     const agent = cluster.agent(at)
@@ -84,6 +96,43 @@ test.each([
     expect(await send({ ...create(1), acceptDataLoss })).toMatchObject({ status })
   },
 )
+
+test.each([{ storeKind: '' }, { tieBreaker: 'n3' }])(
+  'a member without rows holds up no create, even without the history: %j',
+  async (nodes) => {
+    const ring = configurationOf({ historyEpochs: 1 }).ring
+    const { world, send } = await createRing({ dc1: 1 }, { ring }, nodes)
+    world.crash(world.host('n3'))
+    await send(DROP)
+    expect(await send(create(1))).toMatchObject({ status: 202 })
+  },
+)
+
+test('the repeat of a create needs no override, whether that is pending or done', async () => {
+  const { cluster, world, send, findShop } = await createRing({ dc1: 1 })
+  world.crash(world.host('n3'))
+  await send(DROP)
+  await send({ ...create(1), acceptDataLoss: true })
+  expect(findShop()).toBeUndefined()
+  expect(await send(create(1))).toMatchObject({ status: 202 })
+  await cluster.waitFor(() => findShop() !== undefined)
+  await world.runAsync(5000)
+  expect(await send({ ...create(1), dry: true })).toMatchObject({ body: { verdict: 'void' } })
+})
+
+test('a command that is refused after its wait for the drop leaves a warning', async () => {
+  const { cluster, world, findShop, isolate } = await createRing({ dc1: 1 })
+  const agent = cluster.agent('n1')
+  const submit = (change: RingChange) => agent.call(() => agent.command({ kind: 'intend', change }))
+  submit({ kind: 'drop', name: 'shop' })
+  await world.runAsyncUntil(() => findShop() === undefined, 10_000, 1)
+  isolate('n1')
+  const warn = jest.spyOn(agent, 'warn')
+  const replication = networkTopologyStrategy({ dc1: 1 })
+  expect(submit({ kind: 'create', name: 'shop', replication })).toBeUndefined()
+  await cluster.waitFor(() => warn.mock.calls.length > 0)
+  expect(findShop()).toBeUndefined()
+})
 
 test('a name is not reused beside a member that was cut off before the oldest known decision', async () => {
   const { cluster, world, send, getRecord, isolate } = await createRing(
@@ -168,7 +217,10 @@ test("a drop's preview sums the keyspace's size over the members that report it"
     partial: true,
   })
   await previewAfterReport('n2', 200)
-  expect(await previewAfterReport('n3', 400)).toHaveProperty('deletes', { bytes: 700 })
+  const preview = await previewAfterReport('n3', 400)
+  expect(preview).toHaveProperty('deletes', { bytes: 700 })
+  const lines = formatDryRun(v.parse(getResponseSchema('POST /v1/changes'), preview))
+  expect(lines.join()).toContain(formatBytes(700))
 })
 
 test('an agent that is behind does not take its own record for the current one', async () => {
@@ -181,6 +233,31 @@ test('an agent that is behind does not take its own record for the current one',
   heal()
   expect(getRecord('n3').digest).toBe(ifRecord)
   expect(await send({ ...change, value: 'blue', ifRecord }, 'n3')).toMatchObject({ status: 409 })
+})
+
+test('a change that has to wait for a quorum is accepted at the record of its preview', async () => {
+  const { cluster, world, send, getRecord } = await createRing({ dc1: 3 })
+  for (const name of ['n2', 'n3']) world.crash(world.host(name))
+  await cluster.waitFor(() => ['n2', 'n3'].every((it) => cluster.member(it).liveness === 'down'))
+  const ifRecord = getRecord().digest
+  const response = await send({ kind: 'configure', name: 'app.color', value: 'red', ifRecord })
+  expect(response).toMatchObject({ status: 202, body: { waitsFor: expect.any(String) } })
+})
+
+test('an alter must name the datacenters of a simple strategy, and of a pending or running alter', async () => {
+  const { cluster, send, getRecord } = await createRing({ dc1: 1, dc2: 0 })
+  const alter = { kind: 'alter', keyspace: 'shop', replication: { dc1: 2 } } as const
+  const preview = (keyspace = 'shop') => send({ ...alter, keyspace, dry: true })
+  const omitted = { body: { code: 'keyspace.datacenter-omitted' } }
+  await send({ kind: 'create', keyspace: 'simple', replication: { replication_factor: 1 } })
+  await cluster.waitFor(() => findKeyspace(getRecord().record, 'simple') !== undefined)
+  expect(await preview('simple')).toMatchObject(omitted)
+  expect(await preview()).toMatchObject({ body: { verdict: 'done' } })
+  await send({ ...alter, replication: { dc1: 1, dc2: 1 } })
+  expect(getRecord().record.moves).toEqual([])
+  expect(await preview()).toMatchObject(omitted)
+  await cluster.waitFor(() => getRecord().record.moves.length > 0)
+  expect(await preview()).toMatchObject(omitted)
 })
 
 test.each([

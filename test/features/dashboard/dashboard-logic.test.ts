@@ -387,6 +387,7 @@ describe('a dashboard form sends the same request as its CLI command', () => {
       name: 'cart',
       replication: 'dc1=3,dc2=2',
     }),
+    buildRequest(drafts.keyspaceDraft('create', 'cart', '', []), { replication: 'dc1=3' }, true),
     buildRequest(drafts.keyspaceDraft('alter', 'cart', '', []), { replication: 'simple:2' }),
     buildRequest(drafts.dropKeyspaceDraft('cart'), {}),
     buildRequest(drafts.dropKeyspaceDraft('cart'), {}, true),
@@ -413,6 +414,11 @@ describe('a dashboard form sends the same request as its CLI command', () => {
       },
     )
     expect(received).toEqual({ path, body: JSON.parse(String(body)) as unknown })
+  })
+
+  test('a submission also names the record of its preview', () => {
+    const { body } = buildRequest(drafts.dropKeyspaceDraft('cart'), {}).build(false, 'digest')
+    expect(JSON.parse(String(body))).toEqual({ kind: 'drop', keyspace: 'cart', ifRecord: 'digest' })
   })
 
   test.each([simpleStrategy(3), networkTopologyStrategy({ dc1: 3, 'New York': 2 })])(
