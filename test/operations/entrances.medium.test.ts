@@ -6,6 +6,7 @@ import { removeFromRing, leaveRing } from '../../src/agent/runtime/ring-departur
 import { STORE_KIND_METADATA_KEY } from '../../src/base/metadata-keys.ts'
 import type { RingChange } from '../../src/cluster/change-request.ts'
 import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { createFencingFloorHandlers } from '../../src/features/locks/agent/fencing-floor.ts'
 import type { OperatorRequest } from '../../src/operations/request.ts'
 import { networkTopologyStrategy } from '../../src/ring/replication.ts'
 import { AssembledCluster } from '../agent/assembled-cluster.ts'
@@ -199,6 +200,15 @@ describe.each(CASES)(
 test('a member accepts the removal that the application host refuses', async () => {
   const { sources } = (await createCluster()).agent('n1')
   expect((await serveChange(removal('n4').request, sources)).status).toBe(202)
+})
+
+test('an application host refuses to raise the fencing floor', async () => {
+  const { sources } = (await (shared ??= createCluster())).agent('web')
+  const ring = { record: () => sources.record()?.record, explainNotJoined: () => undefined }
+  const { handlers } = createFencingFloorHandlers(ring, sources, () => Date.UTC(2026, 2, 1))
+  const response = handlers['POST /v1/fencing-floor']({ query: {} })
+  expect(sources.ring().localRequests).toEqual([])
+  expect(await response).toMatchObject({ status: 409, body: { error: { code: 'change.refused' } } })
 })
 
 test('a command takes the override of the API', async () => {
