@@ -13,6 +13,7 @@ import {
   adviseStoreChange,
   getStoreKinds,
   listStreamProgress,
+  type NodeStreamProgress,
 } from '../cluster/changes/wire/streaming-metadata.ts'
 import { getAffectedReplicas } from '../cluster/plan/affected-ranges.ts'
 import { findRequiredAbsentNodes } from '../cluster/plan/barriers.ts'
@@ -28,6 +29,7 @@ import { listDownMembers } from './cluster-description.ts'
 import { withVerb } from './findings/definition.ts'
 import { describeDownStores } from './findings/range-findings.ts'
 import { adviseStoreStart } from './findings/store-findings.ts'
+import { checkBrokenLinks } from './partial-partition.ts'
 import type { RingView } from './ring-view.ts'
 import { findDownStores } from './metadata/store-metadata.ts'
 
@@ -62,7 +64,7 @@ export function listBlockedChanges(view: GossipView, ring: RingView): readonly E
     const nodesDown = record.members
       .filter(({ hostId }) => down.has(hostId) && awaited.includes(hostId))
       .map((member) => getCommandLineName(record, member))
-    const obstacle = findObstacle(blocked, { awaited, nodesDown, storesDown }, view)
+    const obstacle = findObstacle(blocked, { awaited, nodesDown, storesDown }, record, view)
     const note = storesDown.length === 0 ? '' : `; ${describeDownStores(storesDown)}`
     const waitsFor = describeAwaited(blocked.reason)
     return {
@@ -88,6 +90,7 @@ interface Needs {
 function findObstacle(
   { id, why, steps = [] }: BlockedChange,
   { awaited, nodesDown, storesDown }: Needs,
+  record: RingRecord,
   view: GossipView,
 ): ChangeObstacle | undefined {
   if (nodesDown.length > 0) {
@@ -120,7 +123,23 @@ function findObstacle(
     const step = createCommandStep('for the cause and the fix, under copy.waits', 'doctor')
     return { kind: 'corrupt', why: `${withVerb(corrupt)} stalled by corrupt data`, steps: [step] }
   }
-  return steps.length === 0 ? undefined : { kind: 'planner', why, steps }
+  return steps.length > 0 ? { kind: 'planner', why, steps } : findBrokenLink(streams, record, view)
+}
+
+/** Unlike a request, a stream has no relay. Finds a broken link between one that waits and an old replica. */
+function findBrokenLink(
+  streams: readonly NodeStreamProgress[],
+  record: RingRecord,
+  view: GossipView,
+): ChangeObstacle | undefined {
+  const waiting = streams.filter(({ waitsFor }) => waitsFor.length > 0)
+  const move = record.moves.find(({ id }) => waiting.some((each) => toMoveId(each.move) === id))
+  if (move === undefined) return undefined
+  const { oldReplicas } = getAffectedReplicas(record, move)
+  const needs = (target: MemberView, source: MemberView): boolean =>
+    waiting.some(({ hostId }) => hostId === target.hostId) && oldReplicas.includes(source.hostId)
+  const [finding] = checkBrokenLinks(view, ({ ends: [a, b] }) => needs(a, b) || needs(b, a))
+  return finding && { kind: 'link-blocked', why: finding.what, steps: finding.steps }
 }
 
 /**

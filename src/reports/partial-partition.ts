@@ -85,8 +85,11 @@ function compareNames(a: MemberView, b: MemberView): number {
 }
 
 /** Reports all broken links as one finding, because they usually have one cause. */
-export function checkBrokenLinks(view: GossipView): Finding[] {
-  const { links } = findPartialPartition(view)
+export function checkBrokenLinks(
+  view: GossipView,
+  isRelevant: (link: BrokenLink) => boolean = () => true,
+): Finding[] {
+  const links = findPartialPartition(view).links.filter(isRelevant)
   if (links.length === 0) return []
   const reported = links.slice(0, MAX_REPORTED_LINKS).map(({ ends: [one, other], relays }) => ({
     between: [one.name, other.name] as const,

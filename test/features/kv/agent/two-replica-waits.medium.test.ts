@@ -21,20 +21,22 @@ async function startWaitingDecommission() {
     ring.call('n1', () => expect(carryOutNow(request, sources).kind).toBe('submitted'))
   const findMove = () => createMovesReport(sources).moves[0]
   const listMembers = () => sources.record()?.record.members.map(({ name }) => name)
-  ring.blockedDataLink = [ring.host('n1'), ring.host('n2')]
+  ring.world.network.passes = (from, to) => [from.name, to.name].sort().join() !== 'n1,n2'
   submit({ kind: 'leave', node: 'n3', force: false })
   await ring.until(() => findMove()?.copies[0]?.waitsFor[0]?.includes('n2') === true)
   const loseOtherReplica = async (): Promise<void> => {
     ring.world.crash(ring.host('n2'))
-    await ring.until(() => findMove()?.steps !== undefined)
-    expect(findMove()).toMatchObject({ stage: 'prepare', steps: [{ do: 'start', nodes: ['n2'] }] })
+    await ring.until(() => findMove()?.steps?.[0]?.do === 'start')
+    expect(findMove()).toMatchObject({ stage: 'prepare', steps: [{ nodes: ['n2'] }] })
   }
   return { ring, submit, findMove, listMembers, loseOtherReplica }
 }
 
-test('the movement completes once the link is open', async () => {
-  const { ring, listMembers } = await startWaitingDecommission()
-  ring.blockedDataLink = []
+test('the advice names the broken link, and the movement completes once that works', async () => {
+  const { ring, findMove, listMembers } = await startWaitingDecommission()
+  await ring.until(() => findMove()?.next !== undefined)
+  for (const name of ['n1', 'n2']) expect(findMove()?.next).toContain(ring.host(name).address)
+  ring.world.network.passes = () => true
   await ring.until(() => listMembers()?.includes('n3') === false)
 })
 
