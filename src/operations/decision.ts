@@ -82,9 +82,9 @@ export function refuseWithoutRing(
   return refuse('ring.none', `This agent has not joined a ring yet, so ${consequence}`, ...steps)
 }
 
-/** Mentions --wait because operators also submit changes while the ring is still bootstrapping. */
-const BOOTSTRAP_ADVICE = msg`To create a ring, or to wait for one that is being created, run
-    ${command('cluster bootstrap --wait')}.`
+/** Operators also submit changes while the ring is still bootstrapping. */
+const BOOTSTRAP_ADVICE = msg`To create a ring, run ${command('cluster bootstrap')}. If you have just done that, retry in a
+    few seconds.`
 
 /** An agent that gets this asks the voters for their epoch, and decides again. */
 export const UNCONFIRMED_RECORD = refuse(
