@@ -1,5 +1,5 @@
 /** How two stores exchange the rows that one of them lacks. */
-import { expect, test } from '@jest/globals'
+import { expect, jest, test } from '@jest/globals'
 import { Random } from '../../src/base/random.ts'
 import { PageTransfer } from '../../src/store/page-transfer.ts'
 import { MAX_PAGE_BYTES } from '../../src/store/pages.ts'
@@ -146,4 +146,12 @@ test('a throttle delays by what is not paid for yet, and idle time earns no cred
   expect(throttle.charge(1000, 0)).toBe(0)
   throttle.bytesPerSecond = 1000
   expect([0, 400, 60_000].map((now) => throttle.charge(1000, now))).toEqual([1000, 1600, 1000])
+})
+
+test('a transfer leaves no timer of its requests behind', async () => {
+  const { theirs, ours, pull } = connect()
+  theirs.set('apple', { token: 0n, key: 'apple', version: '1', value: SMALL })
+  using timeout = jest.spyOn(systemRuntime, 'timeout')
+  await pull()
+  expect([ours.size, timeout.mock.calls]).toEqual([1, []])
 })

@@ -18,11 +18,17 @@ function createLookUp(dns: string): () => Promise<unknown> {
 test('after its only peer has restarted too, an agent first denies nothing, and then does', async () => {
   const bind = await freeAddress()
   const earlier = await start('member', { bind, expect: 1 })
-  await until(() => earlier.ring().members.length === 1)
+  await until(() => earlier.node.record !== undefined)
   await earlier.stop('now')
 
   // To this member, an application host that has yet to find it again is as unknown as `web`.
-  await start('member', { bind })
+  const ownDns = await freeAddress()
+  const restartedAt = performance.now()
+  await start('member', { bind, dns: ownDns })
+  const lookUpAtMember = createLookUp(ownDns)
+  const memberDelay = until(async () => (await lookUpAtMember()) === 'ENOTFOUND').then(
+    () => performance.now() - restartedAt,
+  )
   const dns = await freeAddress()
   const api = await freeAddress()
   const consul = await freeAddress()
@@ -45,6 +51,7 @@ test('after its only peer has restarted too, an agent first denies nothing, and 
     }),
   )
   expect(early.flat()).toEqual([])
+  expect(await memberDelay).toBeGreaterThanOrEqual(5000)
 })
 
 test('an agent that has lost all others still doubts for a while after one has returned', async () => {

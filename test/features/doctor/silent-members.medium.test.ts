@@ -1,6 +1,8 @@
 import { expect, test } from '@jest/globals'
 import { listHostFindings } from '../../../simulations/swarm/ring/simulated-parts/virtual-agent.ts'
+import { checkSilentMembers } from '../../../src/features/doctor/core/silent-members.ts'
 import { AssembledCluster } from '../../agent/assembled-cluster.ts'
+import { createGossipView, createMember, NOW } from '../../cluster/views.ts'
 
 test('a silent member is a warning until it responds or is down, and a brief silence is none', async () => {
   const { world } = await AssembledCluster.form(3)
@@ -44,4 +46,15 @@ test('an application host that vanishes causes no finding', async () => {
   await world.runAsync(15_000)
   expect(cluster.member('web')).toMatchObject({ role: 'application-host', liveness: 'suspect' })
   expect(listHostFindings(first).map(({ code }) => code)).not.toContain('member.silent')
+})
+
+test.each([
+  ['confirmations', 'phiThreshold'],
+  ['history', 'slowMemberTimeout'],
+  ['overload', 'slowMemberTimeout'],
+])('a wait that is mostly due to the %s names %s', (term, setting) => {
+  const none = { confirmations: 0, history: 0, overload: 0, health: 0, acceptablePause: 0 }
+  const toleratedSilence = { ...none, size: 2000, [term]: 18_000, total: 20_000 }
+  const view = createGossipView(createMember('n2', { liveness: 'suspect', toleratedSilence }))
+  expect(checkSilentMembers(view, NOW)).toMatchObject([{ evidence: { setting } }])
 })

@@ -15,6 +15,7 @@ const PROGRAM = `
   import { mkdtempSync, rmSync } from 'node:fs'
   import { syncBuiltinESMExports } from 'node:module'
   import os from 'node:os'
+  import { setTimeout } from 'node:timers/promises'
   const ahead = { wall: 0, uptime: 0, boot: 0 }
   const { now } = Date, { uptime } = os, { getBuiltinModule } = process
   Date.now = () => now() + ahead.wall
@@ -44,6 +45,8 @@ const PROGRAM = `
   for (const move of JSON.parse(process.env.MOVES)) {
     await using lock = await agent.lock('job')
     for (const clock in move) ahead[clock] += move[clock]
+    // A renewal makes up for a shorter move, without any further call.
+    while (lock.remainingMs() > 0 && lock.remainingMs() < 35000) await setTimeout(20)
     if (lock.remainingMs() > 0) await (await agent.lock('another job')).release()
     else await once(lock.signal, 'abort')
     outcomes.push(lock.signal.reason?.code ?? 'held')
@@ -76,7 +79,7 @@ testOnLinux('only a suspend that the kernel reports ends a lease, and it does so
 
 testOnLinux('without node:ffi, a forward step of either clock counts against the lease', () => {
   const stepBackDuringSuspend = { wall: -1000, uptime: HOUR_MS }
-  const moves = [{ wall: -HOUR_MS }, { wall: 1000 }, { wall: HOUR_MS }, stepBackDuringSuspend]
+  const moves = [{ wall: -HOUR_MS }, { wall: 30_000 }, { wall: HOUR_MS }, stepBackDuringSuspend]
   expect(run(['--no-experimental-ffi'], moves)).toEqual({
     outcomes: ['held', 'held', 'lock.lost', 'lock.lost'],
     warnings: ['ExperimentalWarning'],

@@ -136,5 +136,7 @@ test('a wall clock that is set back during a suspend gives no lock two holders',
     ]),
     faultPhase: 24_000,
   }
-  expect(runLockScenario(scenario, 1).violations).toEqual([])
+  // A suspend meets the holder in only some runs.
+  const runs = Array.from({ length: 20 }, (_, i) => runLockScenario(scenario, i + 1))
+  expect(runs.flatMap((run) => run.violations)).toEqual([])
 })

@@ -154,3 +154,25 @@ test.each([
     expect(cluster.network.calls.filter(({ isRemote }) => isRemote)).toHaveLength(20 * needed)
   },
 )
+
+test('rare delays do not make a healthy replica an outlier', async () => {
+  const cluster = await startDatacenters([2, 1])
+  setDelays(cluster, [0, 10])
+  let lateMs = 0
+  cluster.network.getExtraDelay = (name) => (name === 'n12' ? lateMs : 0)
+  for (let i = 0; i < 60; i++) {
+    lateMs = i % 20 === 19 ? NOISE_MS : 0
+    await cluster.request('get', i < 20 ? 'ALL' : 'QUORUM', 'row')
+    if (i === 19) cluster.network.calls.length = 0
+  }
+  expect(cluster.network.calls.filter(({ isRemote }) => isRemote)).toEqual([])
+})
+
+test('a replica of another datacenter is no substitute at EACH_QUORUM', async () => {
+  const cluster = await startDatacenters([2, 3])
+  cluster.network.getExtraDelay = (name) => (name === 'n12' ? 400 : 0)
+  await cluster.request('get', 'ALL', 'row')
+  cluster.network.calls.length = 0
+  await cluster.request('get', 'EACH_QUORUM', 'row')
+  expect(cluster.network.calls.filter(({ isRemote }) => isRemote)).toHaveLength(2)
+})
