@@ -145,11 +145,11 @@ test('after a process pause, pending datagrams are delivered before deadlines fi
   clock.mockRestore()
 })
 
-test('nothing reaches the machine after the driver stopped', () => {
+test.each(['stop', Symbol.dispose] as const)('nothing reaches the machine after %s', (stop) => {
   const { machine, driver } = createDriver()
   machine.wakeAt = 10
   driver.command('go')
-  driver.stop()
+  driver[stop]()
   driver.receive('peer', new Uint8Array(1), 'datagram')
   driver.closed('peer', 'lost')
   driver.stored(1, true)

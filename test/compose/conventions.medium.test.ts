@@ -221,6 +221,7 @@ test('an agent names the holder of exactly that lock, and takes none', async () 
   expect(await b.holderOf('job')).toMatchObject({ hostId: a.hostId, name: 'a', note: 'mine' })
   await lock.release()
   expect(await b.holderOf('job')).toBeNull()
+  await expect(b.holderOf('job', { signal: AbortSignal.abort('enough') })).rejects.toBe('enough')
   await b.stop('now')
   await expect(b.holderOf('job')).rejects.toMatchObject({ code: 'lock.closed' })
 })
@@ -255,16 +256,21 @@ test('disposal closes storage and logs, and ends the run of a store', async () =
   const store = await createStore()
   const running = store.run()
   const memory = new MemoryStorage()
+  const rpc = new TcpRpc({} as never)
   {
     await using stack = new AsyncDisposableStack()
     stack.use(store)
     stack.use(memory)
+    stack.use(rpc)
     stack.use(await LevelStorage.open(directory, { reserve: 0 }))
     stack.use(await LevelWal.open(`${directory}-wal`, { reserve: 0 }))
     stack.use(openLog({ format: 'json', level: 'info', out, err: out })).say('info', 'last')
   }
   await running
   await expect(memory.get(BYTES)).rejects.toMatchObject({ kind: 'closed' })
+  await expect(rpc.ask('127.0.0.1:1', 'x', BYTES, { timeout: 1 })).rejects.toMatchObject({
+    kind: 'closed',
+  })
   expect(JSON.parse(String(out.read()))).toMatchObject({ message: 'last' })
   // Either would fail while its directory is locked.
   await (await LevelStorage.open(directory, { reserve: 0 })).close()

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { loadConfiguration } from '../../../src/agent/configuration/configuration.ts'
 import { readNodeManifest } from '../../../src/agent/disk/node-manifest.ts'
 import { silentLog, type Log } from '../../../src/agent/events/log.ts'
+import { SEED_WAIT_MS } from '../../../src/agent/operator/silent-seeds.ts'
 import { errorCodes } from '../../../src/base/error-details.ts'
 import { Client } from '../../../src/client/index.ts'
 import { runAgent, type Agent } from '../../../src/compose/agent.ts'
@@ -79,8 +80,11 @@ test("an operator's bootstrap is refused at every entrance until each seed has r
   const early = await start('early')
   const late = await freeAddress()
   const agent = await start('agent', { seeds: [early.address, late], api: '127.0.0.1:0' })
+  const requestedAt = agent.now()
   expect(await requestBootstrap(agent)).toBe('seed.silent')
+  expect(agent.now() - requestedAt).toBeGreaterThanOrEqual(SEED_WAIT_MS)
   expect(agent.command({ kind: 'found' })).toContain(late)
+  expect(agent.command({ kind: 'holdBootstrap', facts: [] } as never)).toBeDefined()
   await start('late', { bind: late })
   await until(async () => (await requestBootstrap(agent)) === undefined)
   await until(() => countMembers(agent) === 3)

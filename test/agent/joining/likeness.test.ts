@@ -2,6 +2,8 @@ import { expect, test } from '@jest/globals'
 import {
   listMarkNames,
   areLookalikes,
+  areOneProgram,
+  identifyProgram,
   selectPeers,
   yieldsTo,
 } from '../../../src/agent/joining/likeness.ts'
@@ -159,3 +161,42 @@ test.each([
 test("two tests share no mark, although both run their runner's file", () => {
   expect(listMarkNames(createAgent('/app/node_modules/jest/bin/jest.js'))).toEqual([])
 })
+
+const RUNNER = '/app/node_modules/jest/bin/jest.js'
+const WEB = { ...SHOP, scriptId: 'shop:web.js' }
+
+test.each<[string, LocalIdentity, LocalIdentity, boolean]>([
+  ['one file', createAgent('/a', { directory: '/y' }), createAgent('/a'), true],
+  ['two releases in one place', createAgent('/a', SHOP), createAgent('/b', SHOP), true],
+  [
+    'one application',
+    createAgent('/a', { ...SHOP, application: 'shop' }),
+    createAgent('/b', { ...WEB, application: 'shop' }),
+    true,
+  ],
+  [
+    'one name under PM2',
+    createAgent('/a', { ...SHOP, program: PM2 }),
+    createAgent('/b', { ...WEB, program: PM2 }),
+    true,
+  ],
+  ['two scripts', createAgent('/a', SHOP), createAgent('/b', WEB), false],
+  ['two cluster names', createAgent('/a', SHOP), createAgent('/a'), false],
+  ['two tests of one runner', createAgent(RUNNER), createAgent(RUNNER), false],
+])('whether two rings are forbidden, for %s', (_, a, b, expected) => {
+  expect([areOneProgram(a, b), areOneProgram(b, a)]).toEqual([expected, expected])
+})
+
+test.each([
+  { fields: {}, isSame: false },
+  { fields: { cluster: 'shop' }, isSame: true },
+  { fields: { project: 'shop' }, isSame: true },
+])(
+  'with $fields, index.js in two folders is one program with `new`: $isSame',
+  ({ fields, isSame }) => {
+    const [a, b] = ['/a/index.js', '/b/index.js'].map((script) =>
+      identifyProgram(createAgent(script, { scriptId: 'index.js', ...fields })),
+    )
+    expect(a === b).toBe(isSame)
+  },
+)
