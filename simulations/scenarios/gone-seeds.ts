@@ -22,11 +22,15 @@ export function listGoneSeedWarnings(
   const listSeeds = ({ name, seeds }: PlannedNode): string[] =>
     ((isAgent ? seeds : undefined) ?? first).filter((seed) => seed !== name).slice(0, SEED_COUNT)
   const seedsByNode = new Map(nodes.map((node) => [node.name, listSeeds(node)]))
-  // The others find a node that is their seed. A node that has kept its disk knows its peers.
-  const known = new Set([...seedsByNode.values()].flat())
-  const firstStarts = listRunChanges(scenario).filter(
-    ({ name, runs }) => runs && !known.has(name) && known.add(name),
-  )
+  // A node is found as long as another runs whose seed it is. One that has kept its disk knows its peers.
+  const foundUntil = new Map<string, number>()
+  for (const [name, seeds] of seedsByNode)
+    for (const seed of seeds)
+      foundUntil.set(seed, Math.max(foundUntil.get(seed) ?? 0, stops.get(name) ?? Infinity))
+  const started = new Set<string>()
+  const firstStarts = listRunChanges(scenario)
+    .filter(({ name, runs }) => runs && !started.has(name) && started.add(name))
+    .filter(({ name, at }) => at >= (foundUntil.get(name) ?? 0))
   for (const { at, name } of [...firstStarts, ...losses]) {
     const seeds = seedsByNode.get(name) ?? []
     const areGone = seeds.length > 0 && seeds.every((seed) => (stops.get(seed) ?? Infinity) <= at)

@@ -46,6 +46,13 @@ test('a member that is gone does not stand in for one that runs, and no survivor
 
 test.each([
   { why: 'all seeds are gone', scenario: createTrace(['a', 'b', 'c']), codes: ['seeds.gone'] },
+  {
+    why: 'the late node is a seed only of those that are gone',
+    scenario: createTrace(['a', 'b', 'c'], {
+      nodes: ['a', 'b', 'c', 'd', 'e'].map((name) => ({ name, startAt: name === 'd' ? 8000 : 0 })),
+    }),
+    codes: ['seeds.gone'],
+  },
   { why: 'one seed stays', scenario: createTrace(['a', 'b']), codes: [] },
   {
     why: 'one seed returns',
