@@ -19,6 +19,7 @@ import * as messages from '../../../src/features/history/agent/messages.ts'
 import { formatEntry } from '../../../src/features/history/core/entry.ts'
 import { feature as history } from '../../../src/features/history/index.ts'
 import { FEATURES } from '../../../src/features/list.ts'
+import { createMembership } from '../../../src/entry/gossip.ts'
 import { createFinding } from '../../../src/reports/finding.ts'
 import { setUpAgentFixture } from '../../agent/agent-fixture.ts'
 import { FakeContext } from '../../cli/fake-context.ts'
@@ -63,31 +64,39 @@ async function startThree(settings = {}): Promise<[Agent, Agent, Agent]> {
 }
 
 /** Starts an agent whose feature `history` is replaced, or absent as in an older version. */
-async function startVariant(seed: Agent, variant: Feature | undefined) {
+async function startVariant(seed: Agent, variant: Feature | undefined, settings = {}) {
   const entries = [
     ...FEATURES.filter(({ name }) => name === 'channels'),
     ...(variant ? [{ name: 'history', load: () => Promise.resolve({ feature: variant }) }] : []),
   ]
   const own = { name: 'odd', bind: '127.0.0.1:0', dataDir: join(base, 'odd'), api: 'off' }
-  const configuration = configurationOf({ ...SETTINGS, ...own, seeds: [seed.address] })
+  const configuration = configurationOf({ ...SETTINGS, ...own, ...settings, seeds: [seed.address] })
   const agent = await startAgent(entries, configuration, {})
   variants.push(agent)
-  await until(() => seed.members().some(({ hostId }) => hostId === agent.hostId))
+  await until(() => seed.node.isPresent(agent.hostId))
 }
 
 /** Starts an agent that sends its own probe reports with a change. */
-function startReporter(origin: Agent, getChange: () => Partial<messages.ProbeReport>) {
-  return startVariant(origin, {
-    async open(host) {
-      const state = assertDefined(await history.open?.(host), 'a state')
-      const answer = () => {
-        const own = state.receiver.report(origin.hostId, '')
-        const report = { ...own, ageMicros: 0, ...getChange() }
-        return Promise.resolve(encodeToBytes(messages.probeResponse, report, 1000))
-      }
-      return { start: () => at(host.features.states, 0).peerRpc?.serve('history', { answer }) }
+function startReporter(
+  origin: Agent,
+  getChange: () => Partial<messages.ProbeReport>,
+  settings = {},
+) {
+  return startVariant(
+    origin,
+    {
+      async open(host) {
+        const state = assertDefined(await history.open?.(host), 'a state')
+        const answer = () => {
+          const own = state.receiver.report(origin.hostId, '')
+          const report = { ...own, ageMicros: 0, ...getChange() }
+          return Promise.resolve(encodeToBytes(messages.probeResponse, report, 1000))
+        }
+        return { start: () => at(host.features.states, 0).peerRpc?.serve('history', { answer }) }
+      },
     },
-  })
+    settings,
+  )
 }
 
 test('an outage and its cause outlast a restart of all agents', async () => {
@@ -124,6 +133,24 @@ test('an outage and its cause outlast a restart of all agents', async () => {
   const { out } = await murmur(restarted, 'explain', 'n3', '--json')
   const { earlierOutages } = v.parse(responseSchemas.explanation, JSON.parse(out))
   expect(earlierOutages).toMatchObject([{ cause: 'stop', to: expect.any(Number) }])
+})
+
+test('explain adds a stall at once, but no outage that its evidence shows', async () => {
+  const n1 = await start('n1')
+  const explain = async (name: string) => {
+    const { out } = await murmur(n1, 'explain', name, '--json')
+    return v.parse(responseSchemas.explanation, JSON.parse(out)).earlierOutages
+  }
+  for (const isLast of [false, true]) {
+    const n2 = await start('n2', { seeds: [n1.address] })
+    await until(() => countUp(n1) === 2 && countUp(n2) === 2)
+    if (!isLast) await n2.stop('drain').then(() => until(() => countUp(n1) === 1))
+  }
+  expect(await explain('n2')).toEqual([])
+  const before = (await explain('n1'))?.length ?? 0
+  const { recorder } = (n1 as unknown as Host).features.get(history).history as LocalHistory
+  recorder.handleNodeEvent({ kind: 'node.stalled', millis: 5000 })
+  expect((await explain('n1'))?.length).toBeGreaterThan(before)
 })
 
 test("it keeps ring changes and the codes of findings, but no setting's value or finding's text", async () => {
@@ -166,6 +193,10 @@ test('a new node does not report the last ring change as if it happened on its a
   await until(() => [n1, n2].every(({ node }) => (node.status(0).epoch ?? 0) >= 2))
   const changes = (await readHistory(n1)).items.filter(({ event }) => event === 'ring.changed')
   expect(changes.slice(0, 2).map(({ agents }) => agents)).toEqual([1, 2])
+  const aboutNew = (await readHistory(n1, 'n2')).items.filter(
+    ({ event }) => event === 'ring.changed',
+  )
+  expect(aboutNew[0]?.detail).toBe(changes[1]?.detail)
 })
 
 test('an agent without a disk remembers, and one with a broken history still runs', async () => {
@@ -267,6 +298,26 @@ test('a member that is up but sends no report fails the probe', async () => {
   })
   const expected = { members: [{ millis: null }], unmeasured: [] }
   expect(await probe(n1, '--timeout', '1')).toMatchObject({ code: 1, probes: [expected] })
+})
+
+test('a silent application host and a member that only gossips fail nothing', async () => {
+  const n1 = await start('n1')
+  await using _ = await createMembership({
+    name: 'web',
+    encryption: 'off',
+    bind: '127.0.0.1:0',
+    seeds: [n1.address],
+  })
+  const fail = () => {
+    throw new Error('broken')
+  }
+  await startReporter(n1, fail, { standby: true, ephemeral: true, dataDir: undefined })
+  await until(() => n1.node.view(n1.now()).members.some(({ name }) => name === 'web'))
+  const unmeasured = [
+    { name: 'odd', code: 'silent' },
+    { name: 'web', code: 'gossip-only' },
+  ]
+  expect(await probe(n1, '--timeout', '1')).toMatchObject({ code: 0, probes: [{ unmeasured }] })
 })
 
 test('an earlier probe does not count as the present one', async () => {

@@ -200,3 +200,8 @@ test('an excerpt fits its budget, spares the small topics, and has all that foll
     { seed: 1 },
   )
 })
+
+test('two floods share the budget of an excerpt', () => {
+  const floods = ['a', 'b'].map((line) => Array.from({ length: 100 }, () => line))
+  expect(splitLines(fitToBudget(floods, 8).text).sort()).toEqual(['a', 'a', 'b', 'b'])
+})

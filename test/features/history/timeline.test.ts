@@ -44,6 +44,18 @@ test('downs that different agents recorded an hour apart are two lines', () => {
   expect(mergeTimeline(downs)).toHaveLength(2)
 })
 
+test('a ring change that a member applies a day later is one line', () => {
+  const changes = [observe(1, 0, 'ring.changed'), observe(2, 86_400_000, 'ring.changed')]
+  expect(summarize(changes)).toEqual([['ring.changed', 2]])
+})
+
+test('a down is one line with the usual cause, although the agents differ on that', () => {
+  const downs = ['crash', 'silence', 'silence'].map((detail, agent) =>
+    observe(agent, agent, 'member.down', { detail }),
+  )
+  expect(mergeTimeline(downs)).toMatchObject([{ agents: 3, detail: 'silence' }])
+})
+
 test('a stall explains no verdict from before it, and none on another node', () => {
   expect(
     summarize([
@@ -134,4 +146,9 @@ test("an outage has no end if the agent's own stop hid it, and the present one i
     { from: 1000, to: 2000, cause: 'crash' },
     { from: 3000, to: null, cause: 'silence' },
   ])
+})
+
+test("an agent's own stall is an outage if its peers could notice it", () => {
+  const stalls = [300, 4000].map((millis) => observe(3, 9000, 'node.stalled', { millis }))
+  expect(findPastOutages(stalls)).toEqual([{ from: 5000, to: 9000, cause: 'stall' }])
 })

@@ -60,6 +60,32 @@ test.each(['--compare none', '--protocols push'])(
   },
 )
 
+test('a dry run names dnsLag if a node starts after its seeds are gone', async () => {
+  writeFileSync(
+    join(folder, 'late.yaml'),
+    `nodes: [{ name: a }, { name: b }, { name: c }, { name: d, startAt: 5 s }]
+steps: [{ at: 2 s, fault: { kind: crash, nodes: [a, b, c] } }]`,
+  )
+  expect((await simulate('--dry-run', 'late.yaml')).out).toContain('dnsLag')
+})
+
+test("a sweep's warning says so if it holds for one run only", async () => {
+  const drawn = read('island.yaml').replace(
+    /steps.*/,
+    'workload: { at: 1 s, every: 1 s, count: 1 }',
+  )
+  writeFileSync(join(folder, 'drawn.yaml'), drawn)
+  const warn = async (seeds: string) =>
+    (await simulate(`--protocols push --seeds ${seeds}`, 'drawn.yaml')).err.trimEnd()
+  const [first, all] = [await warn('1-1'), await warn('1-6')]
+  expect(all.slice(0, first.length)).toBe(first)
+  expect(all.length).toBeGreaterThan(first.length)
+})
+
+test('a sweep names --duration if it counts false alarms over unequal runs', async () => {
+  expect((await simulate('--protocols murmur,swim --seeds 1-2')).out).toContain('--duration')
+})
+
 const CRASH = `graph: { kind: edges, file: edges.txt }
 settled: true
 recoveryPhase: 2 s
