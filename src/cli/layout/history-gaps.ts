@@ -10,7 +10,7 @@ export function formatToSecond(time: string): string {
   return formatDateTime(Date.parse(time)).slice(0, -'.000'.length)
 }
 
-/** Groups members by reason, as in `n2, n3 (it is down)`. */
+/** Groups members by reason, as in `n2, n3 (down)`. */
 export function formatAbsentMembers(members: HistoryResponse['missing']): string {
   return [...Map.groupBy(members, ({ code }) => code).values()]
     .map((group) => {
@@ -23,12 +23,13 @@ export function formatAbsentMembers(members: HistoryResponse['missing']): string
 export function describeHistoryGaps({ missing, late, cut, omitted }: HistoryResponse): string[] {
   const notes: string[] = []
   if (missing.length > 0) notes.push(`Not read: ${formatAbsentMembers(missing)}.`)
-  if (late.length > 0)
-    notes.push(`The history of ${listNames(late)} is complete only from ${describeTimes(late)}.`)
-  if (cut.length > 0)
+  if (late.length > 0) notes.push(describeLateStarts(late))
+  if (cut.length > 0) {
+    const time = formatToSecond(at(sortByTime(cut), cut.length - 1).time)
     notes.push(
-      `Too long: ${listNames(cut)} left out entries up to ${describeTimes(cut)}. Narrow the range to see them.`,
+      `Too long: ${listNames(cut)} left out entries up to ${time}. Narrow the range to see them.`,
     )
+  }
   if (omitted > 0) notes.push(`Too long: left out the first ${formatCount(omitted, 'line')}.`)
   return notes
 }
@@ -37,10 +38,18 @@ function listNames(agents: readonly { readonly name: string }[]): string {
   return formatNameList(agents.map(({ name }) => name))
 }
 
-/** Gives the first and the last of the agents' times, if they differ. */
-function describeTimes(agents: HistoryResponse['late']): string {
-  const sorted = agents.toSorted((a, b) => Date.parse(a.time) - Date.parse(b.time))
-  const [first, last] = [at(sorted, 0), at(sorted, sorted.length - 1)]
-  const [from, to] = [formatToSecond(first.time), formatToSecond(last.time)]
-  return from === to ? to : `between ${from} (${first.name}) and ${to} (${last.name})`
+function sortByTime(agents: HistoryResponse['late']): HistoryResponse['late'] {
+  return agents.toSorted((a, b) => Date.parse(a.time) - Date.parse(b.time))
+}
+
+function describeLateStarts(agents: HistoryResponse['late']): string {
+  const sorted = sortByTime(agents)
+  const first = at(sorted, 0)
+  const last = at(sorted, sorted.length - 1)
+  const from = formatToSecond(first.time)
+  const to = formatToSecond(last.time)
+  const start = `The history of ${listNames(agents)} does not go back that far`
+  return from === to
+    ? `${start}: it begins at ${from}.`
+    : `${start}: the longest begins at ${from} (${first.name}), and the shortest at ${to} (${last.name}).`
 }

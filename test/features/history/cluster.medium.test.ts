@@ -73,7 +73,9 @@ async function startVariant(seed: Agent, variant: Feature | undefined, settings 
   const configuration = configurationOf({ ...SETTINGS, ...own, ...settings, seeds: [seed.address] })
   const agent = await startAgent(entries, configuration, {})
   variants.push(agent)
-  await until(() => seed.node.isPresent(agent.hostId))
+  await until(() =>
+    seed.node.view(seed.now()).members.some(({ hostId }) => hostId === agent.hostId),
+  )
 }
 
 /** Starts an agent that sends its own probe reports with a change. */
@@ -302,12 +304,13 @@ test('a member that is up but sends no report fails the probe', async () => {
 
 test('a silent application host and a member that only gossips fail nothing', async () => {
   const n1 = await start('n1')
-  await using _ = await createMembership({
+  await using web = await createMembership({
     name: 'web',
     encryption: 'off',
     bind: '127.0.0.1:0',
     seeds: [n1.address],
   })
+  await until(() => web.members().length === 2)
   const fail = () => {
     throw new Error('broken')
   }

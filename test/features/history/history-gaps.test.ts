@@ -3,7 +3,8 @@ import { expect, test } from '@jest/globals'
 import { describeHistoryGaps, formatToSecond } from '../../../src/cli/layout/history-gaps.ts'
 import type { HistoryResponse } from '../../../src/client/history-schemas.ts'
 
-const [EARLY, LATE] = ['2026-02-01T10:00:00.000Z', '2026-03-01T10:00:00.000Z']
+const EARLY = '2026-02-01T10:00:00.000Z'
+const LATE = '2026-03-01T10:00:00.000Z'
 const WHOLE: HistoryResponse = {
   ...{ since: EARLY, until: LATE, agents: 2, items: [] },
   ...{ missing: [], late: [], cut: [], omitted: 0 },

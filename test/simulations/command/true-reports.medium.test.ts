@@ -77,7 +77,8 @@ test("a sweep's warning says so if it holds for one run only", async () => {
   writeFileSync(join(folder, 'drawn.yaml'), drawn)
   const warn = async (seeds: string) =>
     (await simulate(`--protocols push --seeds ${seeds}`, 'drawn.yaml')).err.trimEnd()
-  const [first, all] = [await warn('1-1'), await warn('1-6')]
+  const first = await warn('1-1')
+  const all = await warn('1-6')
   expect(all.slice(0, first.length)).toBe(first)
   expect(all.length).toBeGreaterThan(first.length)
 })

@@ -20,11 +20,11 @@ export type SurveyHost = RpcHost & Pick<Host, 'clock' | 'scope'>
 export type AbsentMember = HistoryResponse['missing'][number]
 
 const REASONS = {
-  down: 'it is down',
-  'gossip-only': 'it only gossips',
-  older: 'it runs an older version',
-  unasked: 'the time ran out before it was asked',
-  restarted: 'it has restarted',
+  down: 'down',
+  'gossip-only': 'gossip only',
+  older: 'older version',
+  unasked: 'not asked in time',
+  restarted: 'restarted meanwhile',
 }
 
 export function describeAbsence(
