@@ -18,7 +18,7 @@ function createLookUp(dns: string): () => Promise<unknown> {
 test('after its only peer has restarted too, an agent first denies nothing, and then does', async () => {
   const bind = await freeAddress()
   const earlier = await start('member', { bind, expect: 1 })
-  await until(() => earlier.node.record !== undefined)
+  await until(() => earlier.node.status(0).epoch !== null)
   await earlier.stop('now')
 
   // To this member, an application host that has yet to find it again is as unknown as `web`.
