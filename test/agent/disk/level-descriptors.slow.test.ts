@@ -135,13 +135,13 @@ testOnLinux(
     }
     const spawns: Promise<unknown>[] = []
     const spawn = (): number => spawns.push(promisify(execFile)('true'))
-    const stalled = Promise.withResolvers<void>()
+    const stalled = Promise.withResolvers<undefined>()
     let written: Promise<void> | undefined
     expect(measureBlock(() => (written = markNewLog(level, () => stalled.promise)))).toBeLessThan(
       10,
     )
     expect(measureBlock(spawn)).toBeGreaterThan(50)
-    stalled.resolve()
+    stalled.resolve(undefined)
     await written
     expect(measureBlock(spawn)).toBe(0)
     await Promise.all(spawns)
