@@ -3,7 +3,7 @@ import { InvalidArgumentError, type Command } from 'commander'
 import type { ReplayFlags } from '../../../../simulations/replay/flags.ts'
 import type { CommandContext } from '../../../cli/command-context.ts'
 import type { FeatureCommands } from '../../../cli/feature-commands.ts'
-import { parseQuantity } from '../../../base/quantity.ts'
+import { hintAtTimeUnits, parseQuantity } from '../../../base/quantity.ts'
 
 const NOTES = `
 Create a recording with murmur agent --record FILE. FILE is the newest segment; FILE.1, FILE.2 and
@@ -44,7 +44,8 @@ export function parseReplayTime(text: string): ReplayFlags['until'] {
   const time = /^\d{4}-\d\d-\d\d$/.test(text) ? `${text}T00:00` : text
   const wall = /^\d{4}-\d\d-\d\d/.test(time) ? Date.parse(time) : NaN
   if (!Number.isNaN(wall)) return { kind: 'at', wall }
+  const hint = text.startsWith('+') ? hintAtTimeUnits(text.slice(1), 's') : ''
   throw new InvalidArgumentError(
-    'Expected an offset such as +90 or +5min, or a time such as 2026-03-01T08:33:12.5Z.',
+    `Expected +SECONDS or a time such as 2026-03-01T08:33:12.5Z${hint}.`,
   )
 }
