@@ -57,7 +57,7 @@ export function convertDuration(text: string, unit: string): number | undefined 
 /** Returns the end of an error message for a duration with an unknown unit, such as `5m`; otherwise ''. */
 export function hintAtTimeUnits(input: unknown, unit: string): string {
   if (typeof input !== 'string' || NAMED_UNITS.get(unit)?.dimension !== 'time') return ''
-  const isUnknown = Number.isNaN(Number(input)) && parseQuantity(input, unit) === undefined
+  const isUnknown = /^\d.*[a-z]$/i.test(input) && parseQuantity(input, unit) === undefined
   return isUnknown ? '; a duration takes one of the units ms, s, min, h and d, as in 5min' : ''
 }
 

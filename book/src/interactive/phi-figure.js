@@ -425,7 +425,7 @@
   }
   function hintAtTimeUnits(input, unit) {
     if (typeof input !== "string" || NAMED_UNITS.get(unit)?.dimension !== "time") return "";
-    const isUnknown = Number.isNaN(Number(input)) && parseQuantity(input, unit) === void 0;
+    const isUnknown = /^\d.*[a-z]$/i.test(input) && parseQuantity(input, unit) === void 0;
     return isUnknown ? "; a duration takes one of the units ms, s, min, h and d, as in 5min" : "";
   }
   function findUnit(name) {
