@@ -139,7 +139,8 @@ testIfIsolated.each([
       start({ join: await first.get('token') }, { script: 'worker' })
       await first.get('size2')
       const next = start({ new: true }, { cwd: 'next' })
-      return [await next.get('start'), next.seen.message.includes('7946')]`,
+      await Promise.race([next.get('warned'), next.get('start')])
+      return [next.seen.start ?? 'waits', next.seen.message?.includes('7946')]`,
     expected: ['new.again', true],
   },
   {
