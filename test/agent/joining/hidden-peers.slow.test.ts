@@ -52,7 +52,8 @@ testOnLinux('of two hidden instances that look together, exactly one yields', as
 })
 
 testOnLinux('an instance stays visible until it takes back its bootstrap', async () => {
-  const [first, stored] = [await start(1), await start(2)]
+  const first = await start(1)
+  const stored = await start(2)
   await first.showBootstrap(true)
   await stored.setRing({ hostId: 'stored', ringId: 'a' })
   expect(await observe(first)).toEqual(['hidden-peer'])

@@ -10,6 +10,7 @@ import { LocalPeers } from '../../../src/agent/joining/local-discovery.ts'
 import type { LocalIdentity } from '../../../src/agent/joining/local-identity.ts'
 import { createObservation } from '../../../src/agent/joining/observation.ts'
 import { announceBootstrap, checkNoOtherRing } from '../../../src/agent/joining/other-rings.ts'
+import { errorCodes } from '../../../src/base/error-details.ts'
 
 const cleanups: (() => unknown)[] = []
 const warn = (): void => undefined
@@ -41,7 +42,7 @@ test('of two stored rings that see each other, exactly one starts', async () => 
   const start = (each: LocalPeers): Promise<unknown> =>
     checkNoOtherRing(each, [], { warn }).then(
       () => 'started',
-      ({ code }: { code: string }) => code,
+      (error: unknown) => errorCodes(error)[0],
     )
   const outcomes = await Promise.all(pair.map(start))
   expect(new Set(outcomes)).toEqual(new Set(['started', 'application.unclear']))
@@ -63,7 +64,8 @@ test('a member does not wait for a node that has voted for its ring', async () =
 })
 
 test('an instance finds no obstacle before the others can see that it may bootstrap', async () => {
-  const [self, stored] = [await register(), await register({ ringId: 'a' })]
+  const self = await register()
+  const stored = await register({ ringId: 'a' })
   let observations = [createObservation('stored-ring', 'held', 'Wait')]
   let wasSeen = false
   const observe = announceBootstrap(self, configurationOf({ expect: 1 }), async () => {
