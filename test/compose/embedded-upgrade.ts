@@ -12,7 +12,7 @@ import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../src/cluster/record/
 import { waitForExit } from '../harness/live-cluster.ts'
 import { buildCommit, LAST_RELEASE } from '../harness/release-builds.ts'
 import { until } from '../harness/until.ts'
-import { UpgradeLoad } from './upgrade-load.ts'
+import { UpgradeLoad } from '../released/upgrade-load.ts'
 
 const INSTANCES = 3
 const [kind, home = ''] = process.argv.slice(2)

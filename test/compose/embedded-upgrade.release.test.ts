@@ -9,7 +9,7 @@ import { buildCommit, LAST_RELEASE } from '../harness/release-builds.ts'
 import { TEST_TIMEOUT_MS } from '../harness/until.ts'
 
 const IN_NAMESPACES = `exec unshare --net --pid --fork --kill-child --mount-proc sh -ec \
-  'ip link set lo up; node test/released/embedded-upgrade.ts "$@"; echo passed' - "$@"`
+  'ip link set lo up; node test/compose/embedded-upgrade.ts "$@"; echo passed' - "$@"`
 
 const hasPm2 = spawnSync('sh', ['-c', 'command -v pm2']).status === 0
 const testWithPm2 = canCreateHosts && hasPm2 ? test : test.skip
