@@ -362,8 +362,8 @@ async function loseVolume(): Promise<void> {
 }
 
 async function rollBack(): Promise<void> {
-  // Revision 2 is the upgrade, before the change of the setting.
-  await rollOut(() => runScript('helm rollback orders 2 --timeout 10m'))
+  // Revision 4 is the last upgrade before the change of the setting. Helm keeps only ten.
+  await rollOut(() => runScript('helm rollback orders 4 --timeout 10m'))
   assert.equal(await readCleanupDelay(), undefined)
 }
 
