@@ -70,7 +70,7 @@ import { usesSeries, withFreeDataDirectory } from './joining/local-directories.t
 import { LocalPeers, usesDefaultBind, withFreePort } from './joining/local-discovery.ts'
 import { identifyApplication, readLocalIdentity } from './joining/local-identity.ts'
 import { checkNotRefused, type Observer } from './joining/observation.ts'
-import { announceBootstrap, checkNoOtherRing } from './joining/other-rings.ts'
+import { announceBootstrap, checkNoOtherRing, checkVoteHasNoRival } from './joining/other-rings.ts'
 import { PredecessorWait } from './joining/predecessor.ts'
 import { ensureKeyring } from './joining/startup-keyring.ts'
 import { LoadedFeatures } from './loaded-features.ts'
@@ -385,6 +385,7 @@ class AgentStartup {
   ): Promise<LocalPeers> {
     const identity = await readLocalIdentity(configuration, opened)
     const loopbackKey = usesLoopbackKey(configuration)
+    const vote = identity.hasRing === true ? null : opened.restoredRing.bootstrapVote.value
     const peers = await LocalPeers.discover(
       { ...identity, loopbackKey },
       {
@@ -392,7 +393,7 @@ class AgentStartup {
         address,
         defaultAddress: configuration.bind,
         isEmbedded: isEmbedded(configuration),
-        hasVoted: identity.hasRing !== true && opened.restoredRing.bootstrapVote.value !== null,
+        hasVoted: vote !== null,
       },
     )
     this.scopes.node.defer(() => peers.unmark())
@@ -405,6 +406,7 @@ class AgentStartup {
       const warn = createProgramWarning(configuration, this.options)
       await checkNoOtherRing(peers, ringHosts, { warn, signal: this.options.signal })
     }
+    if (vote !== null && isEmbedded(configuration)) await checkVoteHasNoRival(peers, vote)
     return peers
   }
 

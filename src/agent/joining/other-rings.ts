@@ -12,6 +12,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Millis } from '../../base/machine.ts'
 import { msg, setting, type MessageText } from '../../base/message.ts'
+import type { EncodedRecord } from '../../cluster/record/record-codec.ts'
 import type { HostId } from '../../gossip/identity.ts'
 import type { Configuration } from '../configuration/configuration.ts'
 import { OperatorError } from '../failure.ts'
@@ -70,6 +71,22 @@ export async function checkNoOtherRing(
     if (known.some(hasLowerPort)) await peers.showStoredRing(false)
     await sleep(POLL_MS)
   }
+}
+
+/**
+ * A node that has voted for a first record completes that ring, whatever it observes. It does not wait
+ * for instances without a ring, because they may be waiting for it.
+ *
+ * @throws {OperatorError} application.unclear, if a running instance has another ring
+ */
+export async function checkVoteHasNoRival(
+  peers: LocalPeers,
+  { record, digest }: EncodedRecord,
+): Promise<void> {
+  await peers.showBootstrap(true)
+  const members = record.members.map(({ hostId }) => hostId)
+  const other = (await peers.findOtherRings(members, digest)).find(({ kind }) => kind !== 'unknown')
+  if (other !== undefined) throw createError(other, peers.self.dataDir)
 }
 
 /** The instance that runs may be a stray copy, so neither ring is presumed to be the one to keep. */

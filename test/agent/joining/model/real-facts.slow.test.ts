@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
+import { ringKeys } from '../../../../src/cluster/changes/wire/durable-ring.ts'
 import { ensureBuilt } from '../../../harness/built.ts'
 import { canIsolate, ISOLATE } from '../isolation.ts'
 
@@ -29,6 +30,12 @@ const INSTANCE = `
       if (process.env.HANGS) process.kill(process.pid, 'SIGSTOP')
     })
     process.on('message', () => agent.stop('now').then(() => process.exit()))
+    if (process.env.DIES_AFTER_VOTE) {
+      const { globSync, readFileSync } = await import('node:fs')
+      const hasVote = (file) => readFileSync(file).includes('${ringKeys.bootstrapVote}')
+      while (!globSync('murmur-data/state/*.log').some(hasVote)) await new Promise(setImmediate)
+      process.kill(process.pid, 'SIGKILL')
+    }
   }
 `
 
@@ -180,6 +187,18 @@ testIfIsolated.each([
       }
       return outcomes`,
     expected: ['application.unclear', 'application.unclear'],
+  },
+  {
+    name: 'an instance that crashed after its first vote is refused beside another ring of its script',
+    steps: `
+      await once(start({ expect: 1 }, { env: { DIES_AFTER_VOTE: '1' } }).child, 'exit')
+      const other = start({ expect: 1 }, { cwd: 'service' })
+      await other.get('ring')
+      const beside = start({ expect: 1 })
+      if ((await beside.get('start')) === 'started') return [await beside.get('ring'), other.seen.ring]
+      await other.stop()
+      return [beside.seen.start, typeof (await start({ expect: 1 }).get('ring'))]`,
+    expected: ['application.unclear', 'string'],
   },
   {
     name: 'an instance that waits for others to bootstrap gives way to a stored ring',
