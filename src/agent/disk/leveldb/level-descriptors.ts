@@ -19,8 +19,8 @@ const F_SETFD = 2
 const FD_CLOEXEC = 1
 const SPAWN_CHANNEL = 'tracing:child_process.spawn:start'
 /**
- * A pass takes about a microsecond for each slot in the table of descriptors, sockets included. Those
- * that only look for new tables get 1% of the time, and end once they would be long.
+ * A pass takes about 0.1 ms, and a microsecond for each slot in the table of descriptors, sockets included.
+ * Those that only look for new tables get a few percent of the time at most, and end once they would be long.
  */
 const PAUSE_PER_SLOT_MS: Millis = 0.1
 const MAX_SLOTS_FOR_TABLES = 4096
