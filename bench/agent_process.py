@@ -39,9 +39,8 @@ class AgentProcess:
         return [line.decode(errors="replace") for line in complete.splitlines()]
 
     def cpu_seconds(self):
-        with open(f"/proc/{self.process.pid}/stat") as stat:
-            user, system = stat.read().rpartition(")")[2].split()[11:13]
-        return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
+        """Reads the clock that clock_getcpuclockid(3) names. /proc counts in ticks, and Serf starts in less than one."""
+        return time.clock_gettime(~self.process.pid << 3 | 2)
 
     def proportional_mib(self):
         with open(f"/proc/{self.process.pid}/smaps_rollup") as lines:

@@ -144,7 +144,7 @@ class Fleet:
             time.sleep(POLL_INTERVAL_S)
             self.follow_logs()
         seconds = round(time.monotonic() - began, 1) if is_done() else None
-        cpu_seconds = round(self.cpu_seconds() - cpu_before, 1)
+        cpu_seconds = round(self.cpu_seconds() - cpu_before, 2)
         time.sleep(aftermath_s)
         self.follow_logs()
         self.results[title] = {"seconds": seconds, "cpuSeconds": cpu_seconds, "falseDowns": self.false_downs, "staysRight": is_done()}

@@ -48,15 +48,9 @@ export function detectionTime(part: 'crash' | 'dead-host', format = formatSample
   }
 }
 
-/** The kernel rounds a process's user and system time down to ticks of 10 ms each. */
-const UNCOUNTED_CPU_SECONDS = 0.02
-
 export function fleetStart(field: 'seconds' | 'cpuSeconds'): Cell {
   return (results, system) => {
-    const run = results.find('fleet', 'fleet', { system })
-    const start = run?.events['cold start']
-    if (run !== undefined && field === 'cpuSeconds' && start?.cpuSeconds === 0)
-      return `under ${formatNumber(run.agents * UNCOUNTED_CPU_SECONDS, ' s')}`
+    const start = results.find('fleet', 'fleet', { system })?.events['cold start']
     return formatNumber(start?.seconds === null ? null : start?.[field], ' s')
   }
 }
