@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { ClassicLevel } from 'classic-level'
 import { randomBytes } from 'node:crypto'
-import { statSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { cp, mkdtemp, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -97,6 +97,11 @@ async function listTables(): Promise<string[]> {
 
 async function listTemporaryFolders(store = directory): Promise<string[]> {
   return (await readdir(store)).filter((name) => name.startsWith(FORMER_ROWS_PREFIX))
+}
+
+/** Its folder is no proof, because that can be listed before the scan knows of it. */
+async function hasTemporaryDatabase(): Promise<boolean> {
+  return (await listTemporaryFolders()).some((name) => existsSync(join(directory, name, 'CURRENT')))
 }
 
 const summarize = ({ key, value }: Entry) => [...key, value.length]
@@ -286,7 +291,7 @@ test.each([
     await storage.write(ROWS)
     const rows = await scanRows(ALL_KEYS, async () => {
       await deleteRows(48)
-      await until(async () => (await listTemporaryFolders()).length > 0, 'the former rows')
+      await until(hasTemporaryDatabase, 'the database of former rows')
       freeBytes = reserve + MIB
       await write()
       await until(async () => (await listTemporaryFolders()).length === 0, 'their deletion')
