@@ -35,6 +35,10 @@ interface AgentCallOptions {
   readonly getBody?: () => object
   /** How long the agent may hold its response back. */
   readonly extraTimeoutMs?: number
+  /** The agent to try first. */
+  readonly preferredUrl?: string | undefined
+  /** Called with each agent that the request is meant for. Any response is from the last of them. */
+  readonly onAttempt?: (url: string) => void
 }
 
 export class AgentRequests {
@@ -51,18 +55,18 @@ export class AgentRequests {
   async callAny<R extends Route>(
     route: R,
     input: RouteInput<R>,
-    { signal, getBody, extraTimeoutMs = 0 }: AgentCallOptions = {},
+    { signal, getBody, extraTimeoutMs = 0, preferredUrl, onAttempt }: AgentCallOptions = {},
   ): Promise<RouteResponse<R>> {
     const { path, ...options } = this.buildRequest(route, input, extraTimeoutMs)
     const isIdempotent = route.startsWith('GET ')
     const { response } = await this.agents.requestAny(
       path,
-      () => ({
-        ...options,
-        signal,
-        ...(getBody && { body: JSON.stringify(getBody()) }),
-      }),
+      (url) => {
+        onAttempt?.(url)
+        return { ...options, signal, ...(getBody && { body: JSON.stringify(getBody()) }) }
+      },
       isIdempotent,
+      preferredUrl,
     )
     return assertResponse(
       getResponseSchema(route, response.status),

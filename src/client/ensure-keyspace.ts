@@ -21,9 +21,14 @@ export async function ensureKeyspace(
   const deadline = performance.now() + waitMs
   /** The outcome of the last request. */
   let outcome: { readonly waitsFor?: string | undefined } | ClientError | undefined
+  /** The agent that got that request. */
+  let askedUrl: string | undefined
   for (;;) {
-    // Checked before a refusal is thrown, because another instance may have been faster.
-    const { keyspaces, pendingDrops } = await requests.callAny('GET /v1/cluster', {}, { signal })
+    // Checked before a refusal is thrown, because another instance may have been faster. The agent
+    // that refused is asked, because the request may have failed over from one without a ring.
+    const isRefused = outcome instanceof ClientError && outcome.code === 'change.refused'
+    const options = { signal, preferredUrl: isRefused ? askedUrl : undefined }
+    const { keyspaces, pendingDrops } = await requests.callAny('GET /v1/cluster', {}, options)
     const drop = pendingDrops?.find(({ keyspace }) => keyspace === body.keyspace)
     if (drop !== undefined) {
       if (!(performance.now() < deadline)) throw createDroppingError(body, drop.id)
@@ -37,7 +42,7 @@ export async function ensureKeyspace(
     if (outcome !== undefined && !(performance.now() < deadline))
       throw outcome instanceof ClientError ? outcome : createLateError(body, outcome.waitsFor)
     if (outcome === undefined || outcome instanceof ClientError)
-      outcome = await requestCreation(requests, body, signal)
+      outcome = await requestCreation(requests, body, signal, (url) => (askedUrl = url))
     await abortableSleep(POLL_INTERVAL_MS, signal)
   }
 }
@@ -54,12 +59,13 @@ async function requestCreation(
   requests: AgentRequests,
   body: CreateRequest,
   signal: AbortSignal | undefined,
+  onAttempt: (url: string) => void,
 ) {
   try {
     const response = await requests.callAny(
       'POST /v1/changes',
       { body },
-      { extraTimeoutMs: DROP_WAIT_MS, signal },
+      { extraTimeoutMs: DROP_WAIT_MS, signal, onAttempt },
     )
     const waitsFor = 'waitsFor' in response ? response.waitsFor : undefined
     return { waitsFor: typeof waitsFor === 'string' ? waitsFor : undefined }

@@ -1,6 +1,7 @@
 /** Creates a keyspace on real agents, as an application does at its start. */
 import { expect, jest, test } from '@jest/globals'
 import { Client } from '../../src/client/client.ts'
+import type { ClientError } from '../../src/client/client-error.ts'
 import { DROP_WAIT_MS } from '../../src/client/keyspace-drop.ts'
 import { setUpAgentFixture } from '../agent/agent-fixture.ts'
 import { until } from '../harness/until.ts'
@@ -36,6 +37,25 @@ async function startRingWithKeyspaces() {
   for (const name of ['shop', 'rooms']) await client.ensureKeyspace(name, { dc1: 2 })
   return { first, second, client }
 }
+
+test.each([
+  { keyspace: 'shop', replication: { dc1: 2 }, code: undefined },
+  { keyspace: 'shop', replication: { dc1: 1 }, code: undefined },
+  { keyspace: 'new', replication: { dc1: 2 }, code: undefined },
+  { keyspace: 'new', replication: { dc9: 1 }, code: 'change.refused' },
+])(
+  'a first agent without a ring does not change the result for $keyspace with $replication',
+  async ({ keyspace, replication, code }) => {
+    const { first } = await startRingWithKeyspaces()
+    const ringless = await start('n3')
+    const client = new Client({ agents: [ringless.api, first.api] })
+    const failure = await client.ensureKeyspace(keyspace, replication).then(
+      () => undefined,
+      (error: unknown) => (error as ClientError).code,
+    )
+    expect(failure).toBe(code)
+  },
+)
 
 const DROP = { kind: 'drop', keyspace: 'shop' } as const
 
