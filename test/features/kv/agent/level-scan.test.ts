@@ -99,7 +99,7 @@ async function listTemporaryFolders(store = directory): Promise<string[]> {
   return (await readdir(store)).filter((name) => name.startsWith(FORMER_ROWS_PREFIX))
 }
 
-/** Its folder is no proof, because that can be listed before the scan knows of it. */
+/** Whether a scan has created its database. The folder alone can appear before `mkdtemp` returns. */
 async function hasTemporaryDatabase(): Promise<boolean> {
   return (await listTemporaryFolders()).some((name) => existsSync(join(directory, name, 'CURRENT')))
 }
