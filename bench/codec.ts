@@ -5,7 +5,7 @@
  *
  *   node bench/codec.ts
  */
-import { Writer } from '../src/base/bytes.ts'
+import { Writer } from '../src/base/wire/bytes.ts'
 import {
   createMemberUpdate,
   writeRumor,

@@ -1,6 +1,6 @@
 /** Writes the tables of docs/benchmarks.md, bench/README.md and the README from bench/results. */
 import { readFileSync, writeFileSync } from 'node:fs'
-import { errorMessage } from '../src/base/error-details.ts'
+import { errorMessage } from '../src/base/text/error-details.ts'
 import { fillTables, PAGES } from './publish/pages.ts'
 import { PARTS } from './publish/parts.ts'
 import { Results } from './publish/results.ts'

@@ -14,9 +14,9 @@ const EXACT_MATH_MEMBERS =
 const INEXACT_MATH_MESSAGE = 'use src/base/math.ts, and a seeded generator for random numbers'
 const FOR_IN_MESSAGE = 'for-in does not always follow insertion order: use a Map or an array'
 const REEXPORT_MESSAGE = 'do not re-export: import from the defining file'
-const COMMAND_MESSAGE = 'write a command as a value: command() of src/base/message.ts'
+const COMMAND_MESSAGE = 'write a command as a value: command() of src/base/text/message.ts'
 const SCOPE_MESSAGE = 'use a Scope (src/agent/system/scope.ts), or disable this rule with a reason'
-const SETTING_MESSAGE = 'write a setting as a value: setting() of src/base/message.ts'
+const SETTING_MESSAGE = 'write a setting as a value: setting() of src/base/text/message.ts'
 const TUPLE_MESSAGE = 'assign each value in a statement of its own; only a swap may use a tuple'
 /** Matches an agent flag inside a sentence. Flags of other commands may stay plain text. */
 const AGENT_FLAG =

@@ -1,7 +1,7 @@
 /** The processes of one cluster, and the ring on which they are expected to agree. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
-import { errorMessage } from '../../src/base/error-details.ts'
+import { errorMessage } from '../../src/base/text/error-details.ts'
 import { Processes } from '../processes.ts'
 import { getHost, SEEDS, type NodeName, type System } from './system.ts'
 

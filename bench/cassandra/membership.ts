@@ -1,7 +1,7 @@
 /** Takes one cluster through a join, two failures and a departure, and prints the time of each. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { assertDefined } from '../../src/base/assert.ts'
-import { errorMessage } from '../../src/base/error-details.ts'
+import { errorMessage } from '../../src/base/text/error-details.ts'
 import { awaitWithTimeout } from '../../test/harness/until.ts'
 import { printRecord } from '../publish/records.ts'
 import { runLoad } from '../requests/comparison.ts'

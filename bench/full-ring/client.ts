@@ -5,7 +5,7 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
 import { at } from '../../src/base/assert.ts'
-import { errorMessage } from '../../src/base/error-details.ts'
+import { errorMessage } from '../../src/base/text/error-details.ts'
 import type { Ring } from './ring.ts'
 import { createValue, formatKey } from './rows.ts'
 

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'
 import { assertDefined, at } from '../../src/base/assert.ts'
-import { errorMessage } from '../../src/base/error-details.ts'
+import { errorMessage } from '../../src/base/text/error-details.ts'
 import { Client } from '../../src/client/client.ts'
 import { runAgent, type Agent } from '../../src/index.ts'
 import { until } from '../../test/harness/until.ts'

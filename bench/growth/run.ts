@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { errorMessage } from '../../src/base/error-details.ts'
+import { errorMessage } from '../../src/base/text/error-details.ts'
 import { Random } from '../../src/base/random.ts'
 import { listGrowthRows } from '../publish/growth-table.ts'
 import { printRecord, type RecordOf } from '../publish/records.ts'

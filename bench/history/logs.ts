@@ -1,7 +1,7 @@
 /** Reads the JSON logs of the lab's agents. */
 import { readFileSync } from 'node:fs'
 import * as v from 'valibot'
-import { tryParseJson } from '../../src/base/json.ts'
+import { tryParseJson } from '../../src/base/wire/json.ts'
 
 const LoggedEvent = v.object({
   time: v.string(),

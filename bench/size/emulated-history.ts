@@ -1,6 +1,6 @@
 /** Makes the emulated members answer the requests of `murmur history` and `murmur convergence`. */
 import { at } from '../../src/base/assert.ts'
-import { getOrCompute } from '../../src/base/cache.ts'
+import { getOrCompute } from '../../src/base/collections/cache.ts'
 import { TcpRpc } from '../../src/features/common/agent/rpc/tcp-rpc.ts'
 import { ServiceRouter } from '../../src/features/common/core/rpc/service-router.ts'
 import {

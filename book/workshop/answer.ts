@@ -1,6 +1,6 @@
 /** One call of a lesson: its name and flags in, its text, measures and figure out. */
-import { findClosestName } from '../../src/base/closest-name.ts'
-import { flagName, describeValidRange } from '../../src/base/settings.ts'
+import { findClosestName } from '../../src/base/text/closest-name.ts'
+import { flagName, describeValidRange } from '../../src/base/settings/settings.ts'
 import type { Lesson } from '../../simulations/lessons/lesson.ts'
 import { wrapLessonText } from '../../simulations/lessons/lesson.ts'
 import { lessons } from '../../simulations/lessons/catalog.ts'

@@ -7,8 +7,8 @@ import {
   type MediaBody,
   type RouteDeclaration,
   type Schema,
-} from '../../src/client/route-declaration.ts'
-import { routes } from '../../src/client/routes.ts'
+} from '../../src/client/api/route-declaration.ts'
+import { routes } from '../../src/client/api/routes.ts'
 import { FieldTables, renderTable } from './field-tables.ts'
 
 /** Returns the blocks of Markdown: an index of the routes, their sections, and the event types. */

@@ -1,6 +1,6 @@
 /** Renders the top-level fields of the API's schemas as Markdown tables. */
 import { toJsonSchema, type JsonSchema } from '@valibot/to-json-schema'
-import type { Schema } from '../../src/client/route-declaration.ts'
+import type { Schema } from '../../src/client/api/route-declaration.ts'
 
 type Row = readonly string[]
 

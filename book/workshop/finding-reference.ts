@@ -1,7 +1,7 @@
 /** Generates the sections of docs/runbook.md from the declarations of the findings. */
-import { createAdvice, describeStep, type AdvisedStep } from '../../src/base/advice.ts'
-import { renderMessage, StructuredMessage, type MessageText } from '../../src/base/message.ts'
-import { toSentence } from '../../src/base/sentence.ts'
+import { createAdvice, describeStep, type AdvisedStep } from '../../src/base/text/advice.ts'
+import { renderMessage, StructuredMessage, type MessageText } from '../../src/base/text/message.ts'
+import { toSentence } from '../../src/base/text/sentence.ts'
 import { DATA_FINDINGS } from '../../src/reports/findings/data-findings.ts'
 import type { FindingDefinition } from '../../src/reports/findings/definition.ts'
 import { LOCK_FINDINGS } from '../../src/reports/findings/lock-findings.ts'

@@ -8,7 +8,7 @@
  * - Suspicion: a node that suspects a dead member marks it down after the silence that is justified.
  * - Verification: a node that receives a down report accepts it after one ping.
  */
-import { getOrCompute } from '../../src/base/cache.ts'
+import { getOrCompute } from '../../src/base/collections/cache.ts'
 import type { Millis } from '../../src/base/machine.ts'
 import type { NodeEvent } from '../../src/node/node.ts'
 import type { InstanceId } from '../../src/gossip/identity.ts'

@@ -2,7 +2,7 @@
  * Checks that a node persists its generation before sending under it, so that a host ID never
  * reuses a generation.
  */
-import { Reader } from '../../src/base/bytes.ts'
+import { Reader } from '../../src/base/wire/bytes.ts'
 import { GOSSIP_STORAGE_KEYS } from '../../src/gossip/table/persisted-state.ts'
 import type { HostId, Identity } from '../../src/gossip/identity.ts'
 import { SELF } from '../../src/gossip/table/members.ts'

@@ -4,7 +4,7 @@
  * be declared down sooner, but not before a quick restart could have completed. Both times count
  * on the clock of the node that decides, which may jump. Other nodes may adopt its verdict.
  */
-import { getOrCompute } from '../../src/base/cache.ts'
+import { getOrCompute } from '../../src/base/collections/cache.ts'
 import type { Millis } from '../../src/base/machine.ts'
 import type { InstanceId } from '../../src/gossip/identity.ts'
 import { SELF } from '../../src/gossip/table/members.ts'

@@ -3,7 +3,7 @@
  * one for the running cluster, one for scenario files, and the swarm. Their implementations are imported lazily.
  */
 import { Argument, InvalidArgumentError, Option, type Command } from 'commander'
-import { flagName } from '../../src/base/settings.ts'
+import { flagName } from '../../src/base/settings/settings.ts'
 import { usageError } from '../../src/cli/failure.ts'
 import { apiOption } from '../../src/cli/query-options.ts'
 import { profiles } from '../../src/gossip/protocol-settings.ts'

@@ -3,7 +3,7 @@
  * show the descriptions, see `schema.ts`.
  */
 import * as v from 'valibot'
-import { parseQuantity } from '../../src/base/quantity.ts'
+import { parseQuantity } from '../../src/base/text/quantity.ts'
 import { MAX_UNSKIPPED_MS } from '../engine/scenario.ts'
 import { QUANTITY_PATTERNS } from '../engine/units.ts'
 

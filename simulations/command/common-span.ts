@@ -2,7 +2,7 @@
  * A run lasts until its protocol has converged, so a slow one has more time for wrong verdicts.
  * Protocols are therefore compared by the verdicts within the shortest run.
  */
-import { formatList } from '../../src/base/format-list.ts'
+import { formatList } from '../../src/base/text/format-list.ts'
 import type { Millis } from '../../src/base/machine.ts'
 import { formatMeasureValue } from '../scenarios/measures/labels.ts'
 import { selectApplicable, type VariantResult } from './run-plan.ts'

@@ -1,6 +1,6 @@
 /** Interprets the measurements of a simulation: its main result, and murmur's trade-offs. */
-import { formatList } from '../../src/base/format-list.ts'
-import { formatBytes, formatCount } from '../../src/base/quantity.ts'
+import { formatList } from '../../src/base/text/format-list.ts'
+import { formatBytes, formatCount } from '../../src/base/text/quantity.ts'
 import { streamThroughput } from '../../src/cluster/stream-throughput.ts'
 import type { Scenario } from '../engine/scenario.ts'
 import type { RunMeasurements } from '../scenarios/measures/measured.ts'

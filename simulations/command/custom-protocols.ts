@@ -1,8 +1,8 @@
 /** Loads custom protocols from the modules named in `--compare ./mine.mjs`. */
 import { basename, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { getOrCompute } from '../../src/base/cache.ts'
-import { errorMessage } from '../../src/base/error-details.ts'
+import { getOrCompute } from '../../src/base/collections/cache.ts'
+import { errorMessage } from '../../src/base/text/error-details.ts'
 import type { SimulatedProtocol } from '../../src/base/simulated-protocol.ts'
 import type { CustomProtocolCode } from '../protocols/configurations.ts'
 import { importProtocol } from '../protocols/custom/import-protocol.ts'

@@ -1,7 +1,7 @@
 /** Describes the faults of a scenario in English, for `--dry-run`. */
-import { formatPercent } from '../../src/base/format-percent.ts'
+import { formatPercent } from '../../src/base/text/format-percent.ts'
 import { assertNever } from '../../src/base/assert.ts'
-import { formatList } from '../../src/base/format-list.ts'
+import { formatList } from '../../src/base/text/format-list.ts'
 import type { Fault } from '../engine/fault.ts'
 import type { Delay } from '../engine/delay.ts'
 import type { LinkOverride } from '../engine/links.ts'

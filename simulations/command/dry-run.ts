@@ -1,5 +1,5 @@
 /** `--dry-run`: describes what a simulation would do, without running it. */
-import { formatList } from '../../src/base/format-list.ts'
+import { formatList } from '../../src/base/text/format-list.ts'
 import { DEFAULT_VARIANT } from '../protocols/configurations.ts'
 import {
   getClusterSize,

@@ -1,5 +1,5 @@
 /** States how little a count of no false alarms proves, and what that count leaves out. */
-import { formatCount } from '../../src/base/quantity.ts'
+import { formatCount } from '../../src/base/text/quantity.ts'
 import type { Summary } from '../scenarios/measures/summary.ts'
 import type { RunGroup } from './sweep/tally.ts'
 

@@ -1,6 +1,6 @@
 /** Validation errors in scenario files, each with a path and a message. */
 import * as v from 'valibot'
-import { findClosestName } from '../../src/base/closest-name.ts'
+import { findClosestName } from '../../src/base/text/closest-name.ts'
 import type { Fault } from '../engine/fault.ts'
 import type { LongSpan } from '../swarm/long-spans.ts'
 import type { PlannedNode } from '../engine/scenario.ts'

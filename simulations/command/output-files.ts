@@ -1,8 +1,8 @@
 /** The files of `--report` and `--figure`: the check of their paths, and their writing. */
 import { access, constants, mkdir, stat } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
-import { errorMessage } from '../../src/base/error-details.ts'
-import { escapeText } from '../../src/base/escape-text.ts'
+import { errorMessage } from '../../src/base/text/error-details.ts'
+import { escapeText } from '../../src/base/text/escape-text.ts'
 import type { CommandContext } from '../../src/cli/command-context.ts'
 import { CommandFailure, usageError } from '../../src/cli/failure.ts'
 import { writeFileAtomically } from '../../src/cli/text-files.ts'

@@ -1,6 +1,6 @@
 /** The options, settings and fields of an experiment, as its outputs name them and print their values. */
-import { parseQuantity } from '../../src/base/quantity.ts'
-import type { SettingDeclarations } from '../../src/base/settings.ts'
+import { parseQuantity } from '../../src/base/text/quantity.ts'
+import type { SettingDeclarations } from '../../src/base/settings/settings.ts'
 import type { ProtocolVariant } from '../protocols/configurations.ts'
 import { namedScenarios } from '../scenarios/built-in/catalogue.ts'
 import { commonOptions } from '../scenarios/built-in/common-options.ts'

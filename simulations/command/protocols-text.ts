@@ -1,5 +1,5 @@
 /** `murmur simulate protocols`: lists the protocols and settings that `--compare` accepts. */
-import { describeValidRange, type SettingDeclarations } from '../../src/base/settings.ts'
+import { describeValidRange, type SettingDeclarations } from '../../src/base/settings/settings.ts'
 import { protocolVariants } from '../protocols/configurations.ts'
 import { memberlistSettings } from '../protocols/protocol-names.ts'
 import { builtInProtocols, membershipProtocols } from '../protocols/catalogue.ts'

@@ -1,6 +1,6 @@
 /** Executes simulation runs for the command line, with a progress display and Ctrl-C. */
 import { at } from '../../src/base/assert.ts'
-import { errorCodes } from '../../src/base/error-details.ts'
+import { errorCodes } from '../../src/base/text/error-details.ts'
 import type { CommandContext } from '../../src/cli/command-context.ts'
 import { CommandFailure, usageError } from '../../src/cli/failure.ts'
 import type { ProtocolVariant } from '../protocols/configurations.ts'

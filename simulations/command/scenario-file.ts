@@ -1,8 +1,8 @@
 /** Reads a scenario file in YAML or JSON, of any kind: gossip, ring changes or locks. */
-import { escapeText } from '../../src/base/escape-text.ts'
+import { escapeText } from '../../src/base/text/escape-text.ts'
 import { basename, dirname, extname, resolve } from 'node:path'
-import { errorMessage } from '../../src/base/error-details.ts'
-import { findClosestName } from '../../src/base/closest-name.ts'
+import { errorMessage } from '../../src/base/text/error-details.ts'
+import { findClosestName } from '../../src/base/text/closest-name.ts'
 import type { RingScenario } from '../swarm/ring/ring-scenario.ts'
 import type { LockScenario } from '../swarm/locks/lock-scenario.ts'
 import { namedScenarios } from '../scenarios/built-in/catalogue.ts'

@@ -1,6 +1,6 @@
 /** Tells the user of a scenario's command which settings and measures matter for it. */
 import { Option, type Command } from 'commander'
-import { flagName } from '../../src/base/settings.ts'
+import { flagName } from '../../src/base/settings/settings.ts'
 import { usageError } from '../../src/cli/failure.ts'
 import { formatTable } from '../../src/cli/layout/table.ts'
 import { wrapParagraph } from '../../src/cli/terminal/clip.ts'

@@ -2,8 +2,8 @@
  * `--show messages`: selects the messages of a simulated run that are printed before its outcome.
  */
 import { InvalidArgumentError, Option, type Command } from 'commander'
-import { escapeText } from '../../src/base/escape-text.ts'
-import { parseQuantity } from '../../src/base/quantity.ts'
+import { escapeText } from '../../src/base/text/escape-text.ts'
+import { parseQuantity } from '../../src/base/text/quantity.ts'
 import type { TranscriptFilter } from '../swarm/transcript.ts'
 
 export interface ShowOptions {

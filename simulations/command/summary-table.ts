@@ -2,7 +2,7 @@
  * Formats the outcome of a simulation as text: the answer, the measurements behind it, and the
  * command that reproduces it.
  */
-import { formatCount } from '../../src/base/quantity.ts'
+import { formatCount } from '../../src/base/text/quantity.ts'
 import { MAX_VIOLATIONS } from '../checkers/inspector.ts'
 import type { ProtocolVariant } from '../protocols/configurations.ts'
 import {

@@ -1,6 +1,6 @@
 /** The links that pass nothing for a whole run, and the sides into which they split the nodes. */
 import { at } from '../../src/base/assert.ts'
-import { memoize } from '../../src/base/cache.ts'
+import { memoize } from '../../src/base/collections/cache.ts'
 import { groupAlikeNodes, type LocatedNode } from './link-selection.ts'
 import { LinkTable } from './link-table.ts'
 import { FAULT_FREE_LINK, type Link, type LinkOverride } from './links.ts'

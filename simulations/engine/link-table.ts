@@ -2,7 +2,7 @@
  * The properties of all links: a default, and overrides of which the later ones win. That of a graph
  * counts as the last, because no fault creates an edge.
  */
-import { getOrCompute } from '../../src/base/cache.ts'
+import { getOrCompute } from '../../src/base/collections/cache.ts'
 import {
   groupAlikeNodes,
   listRepresentativeLinks,

@@ -3,7 +3,7 @@
  * drawn from a seed, read from a file or built in code.
  */
 import type { Millis } from '../../src/base/machine.ts'
-import type { SettingValues } from '../../src/base/settings.ts'
+import type { SettingValues } from '../../src/base/settings/settings.ts'
 import { clusterSettings } from '../../src/cluster/cluster-settings.ts'
 import { ringSettings } from '../../src/cluster/ring-settings.ts'
 import { streamThroughput } from '../../src/cluster/stream-throughput.ts'

@@ -7,7 +7,7 @@ import {
   type SettingDeclarations,
   type SettingProblem,
   type SettingValues,
-} from '../../src/base/settings.ts'
+} from '../../src/base/settings/settings.ts'
 
 export interface LessonResult {
   /** Distinguishes a result from a `LessonRejection`. */

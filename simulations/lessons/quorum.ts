@@ -2,7 +2,7 @@
  * Lesson on quorums: how often a read misses the preceding write, for several read and write quorum
  * sizes.
  */
-import { formatPercent } from '../../src/base/format-percent.ts'
+import { formatPercent } from '../../src/base/text/format-percent.ts'
 import { at } from '../../src/base/assert.ts'
 import type { Millis } from '../../src/base/machine.ts'
 import { formatFixed, defineLesson, quantile, seed, formatLessonText } from './lesson.ts'

@@ -1,7 +1,7 @@
 /**
  * Lesson with a picture of a small ring: which node owns a key, and which nodes are its replicas.
  */
-import { formatPercent } from '../../src/base/format-percent.ts'
+import { formatPercent } from '../../src/base/text/format-percent.ts'
 import { at } from '../../src/base/assert.ts'
 import { randomTokens } from '../../src/ring/allocate.ts'
 import { Ring } from '../../src/ring/ring.ts'

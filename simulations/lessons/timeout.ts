@@ -1,7 +1,7 @@
 /**
  * Lesson on the failure detector timeout: the trade-off between false alarms and detection time.
  */
-import { formatPercent } from '../../src/base/format-percent.ts'
+import { formatPercent } from '../../src/base/text/format-percent.ts'
 import { at } from '../../src/base/assert.ts'
 import type { Millis } from '../../src/base/machine.ts'
 import { formatFixed, defineLesson, createKeyedMeasures, seed, formatLessonText } from './lesson.ts'

@@ -8,10 +8,10 @@
  * Omitted: the shadow round, tokens, and removal with its quarantine. A leave is modelled as a
  * shutdown, which takes effect immediately even when it is learned indirectly.
  */
-import { blob, list, struct, union, varint, type Infer } from '../../src/base/codec.ts'
+import { blob, list, struct, union, varint, type Infer } from '../../src/base/wire/codec.ts'
 import type { Address, Millis } from '../../src/base/machine.ts'
 import { ln } from '../../src/base/math.ts'
-import type { SettingDeclarations, SettingValues } from '../../src/base/settings.ts'
+import type { SettingDeclarations, SettingValues } from '../../src/base/settings/settings.ts'
 import type {
   SimulatedEffect,
   SimulatedMachine,

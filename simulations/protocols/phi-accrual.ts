@@ -7,10 +7,10 @@
  * each heartbeat carries one more address: if a knows b and c, its heartbeats eventually introduce
  * b to c. A leaving node just goes silent, and metadata is not propagated.
  */
-import { struct, varint, type Infer } from '../../src/base/codec.ts'
+import { struct, varint, type Infer } from '../../src/base/wire/codec.ts'
 import type { Address, Millis } from '../../src/base/machine.ts'
 import { exp, log10 } from '../../src/base/math.ts'
-import type { SettingDeclarations, SettingValues } from '../../src/base/settings.ts'
+import type { SettingDeclarations, SettingValues } from '../../src/base/settings/settings.ts'
 import type {
   SimulatedEffect,
   SimulatedMachine,

@@ -1,6 +1,6 @@
 /** `murmur replay`: reads a segment of a recording, replays it, and prints the report. */
-import { errorMessage } from '../../src/base/error-details.ts'
-import { escapeDeep, escapeText } from '../../src/base/escape-text.ts'
+import { errorMessage } from '../../src/base/text/error-details.ts'
+import { escapeDeep, escapeText } from '../../src/base/text/escape-text.ts'
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { OperatorError } from '../../src/agent/failure.ts'

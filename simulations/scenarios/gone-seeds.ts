@@ -1,5 +1,5 @@
 /** Finds a node that can join no cluster, because its seeds have stopped for good before it starts. */
-import { formatList } from '../../src/base/format-list.ts'
+import { formatList } from '../../src/base/text/format-list.ts'
 import type { PlannedNode, Scenario } from '../engine/scenario.ts'
 import { SEED_COUNT } from '../engine/world.ts'
 import { findFinalStops, listRunChanges } from './uptime.ts'

@@ -1,8 +1,8 @@
 /** The nodes of a graph that an update cannot reach, whatever the protocol does along its edges. */
 import { at } from '../../src/base/assert.ts'
-import { formatList } from '../../src/base/format-list.ts'
+import { formatList } from '../../src/base/text/format-list.ts'
 import type { Millis } from '../../src/base/machine.ts'
-import { formatCount } from '../../src/base/quantity.ts'
+import { formatCount } from '../../src/base/text/quantity.ts'
 import type { Graph } from '../engine/graph.ts'
 import type { VirtualHost } from '../engine/host.ts'
 import type { Network } from '../engine/network.ts'

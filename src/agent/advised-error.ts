@@ -2,7 +2,7 @@
  * Base class for expected failures of locks, shared groups and channels. Each error carries advice
  * for the application.
  */
-import type { MessageText } from '../base/message.ts'
+import type { MessageText } from '../base/text/message.ts'
 
 /** For each error code: whether a later retry can succeed, and the suggested next step. */
 export type AdviceByCode<Code extends string> = Readonly<

@@ -4,7 +4,7 @@
  * is read before deadlines fire.
  */
 // oxlint-disable murmur/scoped -- public class, and an error of the machine must be fatal
-import { forEachDeferringErrors } from '../base/for-all.ts'
+import { forEachDeferringErrors } from '../base/collections/for-all.ts'
 import { NEVER, type Address, type Channel, type Effect } from '../base/machine.ts'
 import type { StreamCloseReason, StreamHoldMode, Machine, Millis, Ticket } from '../base/machine.ts'
 import { MAX_TIMER_MS } from '../base/timers.ts'

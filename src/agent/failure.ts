@@ -3,8 +3,8 @@
  * failed and why, and a next step. Bugs use assertions instead, and malformed network input is
  * reported by return value.
  */
-import { createAdvice, describeSteps, type Advice, type AdvisedStep } from '../base/advice.ts'
-import { StructuredMessage, type MessageText } from '../base/message.ts'
+import { createAdvice, describeSteps, type Advice, type AdvisedStep } from '../base/text/advice.ts'
+import { StructuredMessage, type MessageText } from '../base/text/message.ts'
 
 /** An error that an operator can fix, with a suggested next step. */
 export class OperatorError extends Error {

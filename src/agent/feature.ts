@@ -2,9 +2,9 @@
  * The interface between the agent's kernel and its features. The kernel calls a `Feature`, and the
  * feature uses the kernel through `Host`. `src/features/list.ts` lists the features.
  */
-import type { AdvisedRejection } from '../base/advice.ts'
+import type { AdvisedRejection } from '../base/text/advice.ts'
 import type { Address, Machine, Millis } from '../base/machine.ts'
-import type { MessageText } from '../base/message.ts'
+import type { MessageText } from '../base/text/message.ts'
 import type { Rpc, Service } from '../base/rpc.ts'
 import type { Node, NodeCommand, NodeEvent } from '../node/node.ts'
 import type { Finding } from '../reports/finding.ts'

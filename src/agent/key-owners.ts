@@ -1,6 +1,6 @@
 /** Finds the nodes that own a key, for applications that partition their work by the ring. */
-import { getOrCompute, memoize } from '../base/cache.ts'
-import { findClosestName } from '../base/closest-name.ts'
+import { getOrCompute, memoize } from '../base/collections/cache.ts'
+import { findClosestName } from '../base/text/closest-name.ts'
 import { findKeyspace, parseKeyspace, type Keyspace } from '../cluster/keyspace.ts'
 import { getTokenRing } from '../cluster/plan/layout.ts'
 import type { Node } from '../node/node.ts'

@@ -1,6 +1,6 @@
 /** Imports the features that an agent's settings turn on, and holds their states. */
 import { assert, assertDefined } from '../base/assert.ts'
-import { msg, setting } from '../base/message.ts'
+import { msg, setting } from '../base/text/message.ts'
 import type { Configuration } from './configuration/configuration.ts'
 import { OperatorError } from './failure.ts'
 import type { Feature, FeatureEntry, FeatureSet, FeatureState } from './feature.ts'

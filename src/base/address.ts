@@ -3,8 +3,8 @@
  * 16 bytes of IP address, and a 16-bit port.
  */
 import type { Address } from './machine.ts'
-import type { Reader, Writer } from './bytes.ts'
-import type { Codec } from './codec.ts'
+import type { Reader, Writer } from './wire/bytes.ts'
+import type { Codec } from './wire/codec.ts'
 
 /** Values of the family byte. */
 const IPV4 = 4

@@ -2,7 +2,7 @@
  * The state of an external store, and the one definition of when its replica is up. The CLI and the
  * dashboard use it too.
  */
-import { redactSecrets, stripUrl } from './secrets.ts'
+import { redactSecrets, stripUrl } from './text/secrets.ts'
 
 /**
  * A store is `up` while it is connected to a running agent, has reported its ID and an epoch, and is

@@ -8,8 +8,8 @@ import type { Writable } from 'node:stream'
 import { isatty } from 'node:tty'
 import pc from 'picocolors'
 import { PRIVATE_FILE_MODE } from '../agent/disk/private-files.ts'
-import { errorMessage } from '../base/error-details.ts'
-import { renderMessage, type MessageStyle, type MessageText } from '../base/message.ts'
+import { errorMessage } from '../base/text/error-details.ts'
+import { renderMessage, type MessageStyle, type MessageText } from '../base/text/message.ts'
 import { CommandFailure } from './failure.ts'
 
 export interface Output {

@@ -1,7 +1,7 @@
 /** Converts the outcome of a command to an exit code and, on failure, a message on stderr. */
 import { CommanderError } from 'commander'
-import { command, joinMessages, msg, renderMessage } from '../base/message.ts'
-import { redactSecrets } from '../base/secrets.ts'
+import { command, joinMessages, msg, renderMessage } from '../base/text/message.ts'
+import { redactSecrets } from '../base/text/secrets.ts'
 import { OperatorError } from '../agent/failure.ts'
 import { AgentUnreachable, CommandFailure, EXIT_USAGE, usageError } from './failure.ts'
 import { describeFormerFlags } from './former-flags.ts'

@@ -3,8 +3,8 @@
  * code: 1 for a failure, 2 for a usage error.
  */
 import { isLoopback } from '../base/address.ts'
-import { command, joinMessages, msg, type MessageText } from '../base/message.ts'
-import { redactSecrets } from '../base/secrets.ts'
+import { command, joinMessages, msg, type MessageText } from '../base/text/message.ts'
+import { redactSecrets } from '../base/text/secrets.ts'
 
 export const EXIT_FAILURE = 1
 export const EXIT_USAGE = 2

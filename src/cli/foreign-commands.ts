@@ -3,7 +3,12 @@
  * consul or etcdctl, or names the agent before the command as those tools do.
  */
 import { Command, type ParseOptions } from 'commander'
-import { command as commandPart, msg, remoteCommand, type MessageText } from '../base/message.ts'
+import {
+  command as commandPart,
+  msg,
+  remoteCommand,
+  type MessageText,
+} from '../base/text/message.ts'
 import { joinAddress } from '../base/address.ts'
 import { acceptsApiFlag, findCommand } from './client/command-lookup.ts'
 import { usageError } from './failure.ts'

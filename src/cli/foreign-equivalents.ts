@@ -1,5 +1,5 @@
 /** The murmur equivalents of the commands of nodetool, serf, consul and etcdctl. */
-import { command as commandPart, msg, type MessageText } from '../base/message.ts'
+import { command as commandPart, msg, type MessageText } from '../base/text/message.ts'
 
 export interface Equivalent {
   /** What to type after `murmur`; '' if there is no equivalent. Words in capitals are placeholders. */

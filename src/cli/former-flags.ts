@@ -1,6 +1,6 @@
 /** The former names of flags, for errors and for the flags that a local cluster has stored. */
-import { describeRenaming, spellFormerSettings } from '../base/former-settings.ts'
-import { flagName } from '../base/settings.ts'
+import { describeRenaming, spellFormerSettings } from '../base/settings/former-settings.ts'
+import { flagName } from '../base/settings/settings.ts'
 import { usageError } from './failure.ts'
 
 const FORMER_FLAGS = spellFormerSettings(flagName)

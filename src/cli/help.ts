@@ -2,7 +2,7 @@
  * The two help pages of the root command: a short one for new users, and `murmur help --all`.
  */
 import type { Command } from 'commander'
-import { command, msg } from '../base/message.ts'
+import { command, msg } from '../base/text/message.ts'
 import type { CommandContext } from './command-context.ts'
 import { usageError } from './failure.ts'
 import { formatTable } from './layout/table.ts'

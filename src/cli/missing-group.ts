@@ -1,6 +1,6 @@
 /** Suggests the full command for a subcommand that was typed without its group. */
 import type { Command } from 'commander'
-import { joinMessages, msg, remoteCommand, type MessageText } from '../base/message.ts'
+import { joinMessages, msg, remoteCommand, type MessageText } from '../base/text/message.ts'
 
 /**
  * Returns the correction for a form such as `kill n3`, or undefined if the first word is a command

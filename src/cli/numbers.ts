@@ -1,6 +1,6 @@
 /** Parsers for numeric flags. */
 import { InvalidArgumentError } from 'commander'
-import { hintAtTimeUnits, parseQuantity } from '../base/quantity.ts'
+import { hintAtTimeUnits, parseQuantity } from '../base/text/quantity.ts'
 
 function createRangeParser(
   expected: string,

@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto'
 import { lstat, open, readFile, rm, writeFile } from 'node:fs/promises'
 import { replaceFile } from '../agent/disk/atomic-file.ts'
-import { errorCodes, errorMessage } from '../base/error-details.ts'
+import { errorCodes, errorMessage } from '../base/text/error-details.ts'
 import { readFilePrefix, encodeAppendedLine, decodeTextFile } from '../client/text-encoding.ts'
 
 /**

@@ -1,5 +1,5 @@
 /** Reads `--since` and `--until` as people type them. A time without a zone is local to the command. */
-import { escapeText } from '../base/escape-text.ts'
+import { escapeText } from '../base/text/escape-text.ts'
 import { usageError } from './failure.ts'
 
 export const TIME_FORMS = 'a time of day (03:10), an age (90s, 30m, 2h, 7d), or ISO 8601'

@@ -3,8 +3,8 @@
  * otherwise end up in a request, a DNS lookup, a file name or the output.
  */
 import type { Command } from 'commander'
-import { msg, remoteCommand } from '../base/message.ts'
-import { containsToken } from '../base/secrets.ts'
+import { msg, remoteCommand } from '../base/text/message.ts'
+import { containsToken } from '../base/text/secrets.ts'
 import { usageError } from './failure.ts'
 
 /**

@@ -8,7 +8,7 @@ import { MAX_TIMER_MS } from '../base/timers.ts'
 import { isAgentLocalError, type AgentPool } from './agent-pool.ts'
 import { ClientError } from './client-error.ts'
 import { validatePathParams } from './request-validation.ts'
-import type { WireType } from './response-types.ts'
+import type { WireType } from './api/response-types.ts'
 import { readJsonBody, readTextBody } from './request.ts'
 import type { TransportResponse } from './response-stream.ts'
 import {
@@ -16,9 +16,9 @@ import {
   getResponseSchema,
   type RouteResponse,
   type RouteInput,
-} from './route-types.ts'
-import type { Schema } from './route-declaration.ts'
-import type { Route } from './routes.ts'
+} from './api/route-types.ts'
+import type { Schema } from './api/route-declaration.ts'
+import type { Route } from './api/routes.ts'
 
 /**
  * The time within which a response must begin, in addition to the request's own timeout for

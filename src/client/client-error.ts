@@ -1,6 +1,6 @@
 /** The error type of the client. */
 
-import type { ErrorResponse } from './response-schemas.ts'
+import type { ErrorResponse } from './api/response-schemas.ts'
 
 /** Advice for errors that the client raises itself, by code. */
 const DEFAULT_ADVICE: Readonly<Record<string, string>> = {

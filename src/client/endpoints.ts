@@ -2,7 +2,7 @@
 import { API_METADATA_KEY, SCHEME_METADATA_KEY } from '../base/metadata-keys.ts'
 import { isLoopback, isSameHost, splitAddress } from '../base/address.ts'
 import { parseAgentUrl, parseSocketPath } from './address.ts'
-import type { GossipMember, GossipTable } from './response-schemas.ts'
+import type { GossipMember, GossipTable } from './api/response-schemas.ts'
 
 /**
  * The URL at which an agent is reachable from this host, or in `unreachableReason` the reason why

@@ -2,7 +2,7 @@
 import type { AgentRequests } from './agent-requests.ts'
 import { ClientError } from './client-error.ts'
 import { DROP_WAIT_MS } from './keyspace-drop.ts'
-import type { ChangeBody } from './request-schemas.ts'
+import type { ChangeBody } from './api/request-schemas.ts'
 import { abortableSleep } from './when-aborted.ts'
 
 type CreateRequest = Extract<ChangeBody, { readonly kind: 'create' }>

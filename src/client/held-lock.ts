@@ -3,7 +3,7 @@
  * open.
  */
 import * as v from 'valibot'
-import { tryParseJson } from '../base/json.ts'
+import { tryParseJson } from '../base/wire/json.ts'
 import { isAgentLocalError, type AgentPool } from './agent-pool.ts'
 import { ClientError, toClientError } from './client-error.ts'
 import { validatePathParams } from './request-validation.ts'
@@ -14,9 +14,9 @@ import {
   formatConnectedTo,
   readHostClock,
 } from './lock-deadline.ts'
-import { lockSchemas, type LockWaitReason } from './lock-schemas.ts'
+import { lockSchemas, type LockWaitReason } from './api/lock-schemas.ts'
 import { streamLines, type TransportResponse } from './response-stream.ts'
-import { buildHttpRequest } from './route-types.ts'
+import { buildHttpRequest } from './api/route-types.ts'
 import { abortableSleep, onAbort } from './when-aborted.ts'
 
 /**

@@ -1,5 +1,10 @@
 /** Turns the advice in a response of the API back into messages. */
-import { joinMessages, StructuredMessage, toMessage, type MessagePart } from '../base/message.ts'
+import {
+  joinMessages,
+  StructuredMessage,
+  toMessage,
+  type MessagePart,
+} from '../base/text/message.ts'
 
 /** The advice in a response of the API. */
 export interface ReceivedAdvice {

@@ -7,9 +7,9 @@ import { setImmediate as nextTick, setTimeout as sleep } from 'node:timers/promi
 import { isAgentLocalError } from './agent-pool.ts'
 import type { AgentRequests } from './agent-requests.ts'
 import { ClientError, toClientError } from './client-error.ts'
-import { DEFAULT_ROW_TIMEOUT_MS } from '../base/row-timeout.ts'
+import { DEFAULT_ROW_TIMEOUT_MS } from '../base/settings/row-timeout.ts'
 import { validatePathParams } from './request-validation.ts'
-import type { RouteInput, RouteResponse } from './route-types.ts'
+import type { RouteInput, RouteResponse } from './api/route-types.ts'
 import { onAbort } from './when-aborted.ts'
 
 const PUT_ROUTE = 'PUT /v1/kv/:keyspace/:key'

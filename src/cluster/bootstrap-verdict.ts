@@ -2,7 +2,7 @@
  * Decides whether an agent without a ring may bootstrap one. Two rings never merge, and both grant
  * the same locks. All other code only makes the observations below, or words the verdict's reason.
  */
-import type { AdvisedStep } from '../base/advice.ts'
+import type { AdvisedStep } from '../base/text/advice.ts'
 
 /** Who asks: `expect` 1, a higher `expect`, `new`, `cluster bootstrap`, or that with `--ignore-silent-seeds`. */
 export const TRIGGERS = ['alone', 'together', 'new', 'operator', 'override'] as const

@@ -6,7 +6,7 @@
  * A record's `horizon` is the epoch before which it no longer remembers decisions. It rejects
  * requests that are older, so that none is applied twice.
  */
-import { memoize } from '../base/cache.ts'
+import { memoize } from '../base/collections/cache.ts'
 import { address } from '../base/address.ts'
 import {
   checked,
@@ -19,7 +19,7 @@ import {
   union,
   type Codec,
   type Infer,
-} from '../base/codec.ts'
+} from '../base/wire/codec.ts'
 import { encodeUtf8 } from '../base/utf8.ts'
 import type { HostId, Identity } from '../gossip/identity.ts'
 import { WIRE_NUMBER_LIMIT } from '../gossip/wire/member-update.ts'

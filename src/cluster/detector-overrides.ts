@@ -2,8 +2,8 @@
  * The settings of the failure detector that the ring record can hold. They have no cluster-wide
  * default: a stored value overrides each node's own, which applies again once it is unset.
  */
-import { memoize } from '../base/cache.ts'
-import { resolveSettings } from '../base/settings.ts'
+import { memoize } from '../base/collections/cache.ts'
+import { resolveSettings } from '../base/settings/settings.ts'
 import { detectorSettings, type DetectorSettings } from '../gossip/detector/detector-settings.ts'
 import type { ConfigEntry } from './record/record.ts'
 

@@ -3,7 +3,7 @@
  * ID, and therefore the same after every restart.
  */
 import { token } from './record/fields.ts'
-import { Reader, Writer } from '../base/bytes.ts'
+import { Reader, Writer } from '../base/wire/bytes.ts'
 import { Random, scramble } from '../base/random.ts'
 import { hostIdWords, type HostId } from '../gossip/identity.ts'
 import type { MemberRole } from '../gossip/role.ts'

@@ -2,9 +2,12 @@
  * Resolves a keyspace's replication. The ring record is authoritative. Before a record exists, the
  * caller may specify a replication; the default is three replicas in every datacenter.
  */
-import { findClosestName } from '../base/closest-name.ts'
-import { findIntendedName } from '../base/datacenter-names.ts'
-import { formatReplicationError, parseReplicationOption } from '../base/replication-option.ts'
+import { findClosestName } from '../base/text/closest-name.ts'
+import { findIntendedName } from '../base/settings/datacenter-names.ts'
+import {
+  formatReplicationError,
+  parseReplicationOption,
+} from '../base/settings/replication-option.ts'
 import { getPlacement, getAdHocPlacement, type Placement } from '../ring/placement.ts'
 import {
   describeReplication,

@@ -8,9 +8,9 @@
  * which it applies. See `AdvisedStep`.
  */
 import { DEFAULT_TOKENS } from '../ring/weight.ts'
-import { manualStep, waitStep, type AdvisedStep } from '../base/advice.ts'
-import { command, msg } from '../base/message.ts'
-import { compareNatural } from '../base/natural-order.ts'
+import { manualStep, waitStep, type AdvisedStep } from '../base/text/advice.ts'
+import { command, msg } from '../base/text/message.ts'
+import { compareNatural } from '../base/text/natural-order.ts'
 import { DEFAULT_LOCATION, type HostId } from '../gossip/identity.ts'
 import { getLeavingHosts, listMoveParts } from './record/batch.ts'
 import {

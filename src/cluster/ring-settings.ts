@@ -1,8 +1,8 @@
 /**
  * The tunable parameters of the ring protocol, with their help texts. Times are in milliseconds.
  */
-import { command } from '../base/message.ts'
-import type { SettingDeclarations, SettingValues } from '../base/settings.ts'
+import { command } from '../base/text/message.ts'
+import type { SettingDeclarations, SettingValues } from '../base/settings/settings.ts'
 
 export const ringSettings = {
   stableRounds: {

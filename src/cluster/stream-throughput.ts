@@ -1,5 +1,5 @@
 /** The agent's setting `streamThroughput`, on which predictions and simulations of streaming rest too. */
-import type { NumberSetting } from '../base/settings.ts'
+import type { NumberSetting } from '../base/settings/settings.ts'
 
 export const streamThroughput = {
   kind: 'number',

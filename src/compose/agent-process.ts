@@ -6,8 +6,8 @@
 import winston from 'winston'
 import { assert } from '../base/assert.ts'
 import type { Address } from '../base/machine.ts'
-import { formatList } from '../base/format-list.ts'
-import { command, joinMessages, msg, setting, type MessageText } from '../base/message.ts'
+import { formatList } from '../base/text/format-list.ts'
+import { command, joinMessages, msg, setting, type MessageText } from '../base/text/message.ts'
 import { runAgent, type Agent } from './agent.ts'
 import type { StopMode } from '../agent/api/sources.ts'
 import type { Configuration, ConfigurationResult } from '../agent/configuration/configuration.ts'
@@ -26,7 +26,7 @@ import { listAlternativeHosts } from '../agent/net/advertised-address.ts'
 import { notifySystemd } from '../agent/process/systemd.ts'
 import { NO_WAIT, Scope } from '../agent/system/scope.ts'
 import { machineClock } from '../agent/system/clock.ts'
-import { errorMessage } from '../base/error-details.ts'
+import { errorMessage } from '../base/text/error-details.ts'
 
 /** SIGHUP applies only if standard output is a terminal. */
 const STOP_MODE_BY_SIGNAL = {

@@ -1,8 +1,8 @@
 /** Runs a user's module inside `murmur agent` (the setting `program`). */
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { msg, setting } from '../base/message.ts'
-import { errorMessage } from '../base/error-details.ts'
+import { msg, setting } from '../base/text/message.ts'
+import { errorMessage } from '../base/text/error-details.ts'
 import { AdvisedError } from '../agent/advised-error.ts'
 import { OperatorError } from '../agent/failure.ts'
 import type { Agent } from './agent.ts'

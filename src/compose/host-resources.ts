@@ -10,9 +10,9 @@ import { OperatorError } from '../agent/failure.ts'
 import { isLocalAddress } from '../agent/net/advertised-address.ts'
 import { createAbsentAddressError, resolveHost } from '../agent/net/sockets.ts'
 import { joinAddress } from '../base/address.ts'
-import { errorMessage } from '../base/error-details.ts'
+import { errorMessage } from '../base/text/error-details.ts'
 import type { Address } from '../base/machine.ts'
-import { msg, setting } from '../base/message.ts'
+import { msg, setting } from '../base/text/message.ts'
 
 /** Systemd creates these only when it starts `deploy/murmur.service`. */
 export const SERVICE_DIRECTORIES = ['/var/lib/murmur', '/var/log/murmur', '/run/murmur']

@@ -39,10 +39,10 @@ export type { NodeState } from '../base/node-counts.ts'
 export type { ClusterStatus, NodeStatus } from '../reports/status.ts'
 export type { Waiting } from '../reports/waiting.ts'
 
-export { resolveSettings, withDefaults } from '../base/settings.ts'
+export { resolveSettings, withDefaults } from '../base/settings/settings.ts'
 export type {
   Setting,
   SettingDeclarations,
   SettingProblem,
   SettingValues,
-} from '../base/settings.ts'
+} from '../base/settings/settings.ts'

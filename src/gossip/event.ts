@@ -4,7 +4,7 @@
  *
  * Kinds and field names are public, and so frozen.
  */
-import type { AdvisedRejection } from '../base/advice.ts'
+import type { AdvisedRejection } from '../base/text/advice.ts'
 import type { Address, Millis } from '../base/machine.ts'
 import type { HostId, Identity } from './identity.ts'
 

@@ -5,7 +5,7 @@
  * A `claim` is the ID of a caller's request.
  */
 import { assertDefined } from '../base/assert.ts'
-import { LinkedQueue } from '../base/linked-queue.ts'
+import { LinkedQueue } from '../base/collections/linked-queue.ts'
 import type { AcquireRequest, AcquireWaitReason } from './lock-event.ts'
 import type { LockOutbox } from './lock-outbox.ts'
 import { findLockNameProblem, type LockValue } from './lock.ts'

@@ -9,7 +9,7 @@
  * once. The sender relies on a timeout, slightly longer than a round trip, only if no
  * acknowledgement arrives at all.
  */
-import { BoundedMap } from '../base/bounded-map.ts'
+import { BoundedMap } from '../base/collections/bounded-map.ts'
 import {
   blob,
   checked,
@@ -18,8 +18,8 @@ import {
   decodeBytes,
   remainingBytes,
   struct,
-} from '../base/codec.ts'
-import { u48, varint, type Infer } from '../base/codec.ts'
+} from '../base/wire/codec.ts'
+import { u48, varint, type Infer } from '../base/wire/codec.ts'
 import { NEVER, type Address, type Millis } from '../base/machine.ts'
 import type { Random } from '../base/random.ts'
 import { LOCK_MAGIC } from './lock-message.ts'

@@ -12,7 +12,7 @@ import {
   struct,
   varint,
   type Infer,
-} from '../base/codec.ts'
+} from '../base/wire/codec.ts'
 import type { Millis } from '../base/machine.ts'
 import type { HostId } from '../gossip/identity.ts'
 import { hostId } from '../cluster/record/fields.ts'

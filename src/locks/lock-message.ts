@@ -21,7 +21,7 @@ import {
   varint,
   type Codec,
   type Infer,
-} from '../base/codec.ts'
+} from '../base/wire/codec.ts'
 import type { Millis } from '../base/machine.ts'
 import { hostId, tryEncode } from '../cluster/record/fields.ts'
 import { ListedLock, VoterLockReport } from './lock-event.ts'

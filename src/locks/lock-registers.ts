@@ -1,6 +1,6 @@
 /** The in-memory CASPaxos registers of one lock acceptor. */
 import { assert, assertDefined } from '../base/assert.ts'
-import { partitionPoint } from '../base/binary-search.ts'
+import { partitionPoint } from '../base/collections/binary-search.ts'
 import type { TransferredRegister } from './lock-message.ts'
 import type { Requester } from './lock-outbox.ts'
 import type { LockValue } from './lock.ts'

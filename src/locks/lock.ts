@@ -4,7 +4,7 @@
  * protected resource can reject requests from an earlier holder. A register may store a value
  * instead of a lock: see `value-registers.ts`.
  */
-import { checked, list, struct, text, varint, type Codec, type Infer } from '../base/codec.ts'
+import { checked, list, struct, text, varint, type Codec, type Infer } from '../base/wire/codec.ts'
 import { utf8Length } from '../base/utf8.ts'
 import { isOlderGeneration } from '../gossip/table/generation.ts'
 import { hostId } from '../cluster/record/fields.ts'

@@ -20,7 +20,7 @@
  * behalf of the first local caller (`caller-queues.ts`).
  */
 import { assert } from '../base/assert.ts'
-import { BoundedMap } from '../base/bounded-map.ts'
+import { BoundedMap } from '../base/collections/bounded-map.ts'
 import { NEVER, type Millis } from '../base/machine.ts'
 import type { Random } from '../base/random.ts'
 import type { HostId } from '../gossip/identity.ts'

@@ -2,7 +2,7 @@
  * The disk format of a lock acceptor: one key for its status, one for each retained register, and
  * one for each host with a revoked session.
  */
-import { flag, decodeBytes, struct, varint, type Infer } from '../base/codec.ts'
+import { flag, decodeBytes, struct, varint, type Infer } from '../base/wire/codec.ts'
 import type { HostId } from '../gossip/identity.ts'
 import { encodeOrThrow } from '../cluster/record/fields.ts'
 import type { TransferredRegister } from './lock-message.ts'

@@ -1,6 +1,6 @@
 /** An acceptor's queues of agents that wait for locks, and its notifications of free locks. */
-import { BoundedMap } from '../base/bounded-map.ts'
-import { LinkedQueue } from '../base/linked-queue.ts'
+import { BoundedMap } from '../base/collections/bounded-map.ts'
+import { LinkedQueue } from '../base/collections/linked-queue.ts'
 import { NEVER, type Millis } from '../base/machine.ts'
 import { utf8Length } from '../base/utf8.ts'
 import type { HostId } from '../gossip/identity.ts'

@@ -1,7 +1,7 @@
 /** Parses the options `key` and `join`. Error messages never quote them, because they are secret. */
 import { decodeJoinToken, isJoinToken } from '../agent/keys/join-token.ts'
 import { createKey, KEY_BYTES, parseKeyring, type Keyring } from '../agent/keys/keyring.ts'
-import { errorMessage } from '../base/error-details.ts'
+import { errorMessage } from '../base/text/error-details.ts'
 
 /** The ID of a key that is given without one. An agent's first key has the same ID. */
 const DEFAULT_KEY_ID = 1

@@ -1,6 +1,6 @@
 /** The error type of `createMembership`. */
 import { OperatorError } from '../agent/failure.ts'
-import { joinMessages, renderMessage, type MessageText } from '../base/message.ts'
+import { joinMessages, renderMessage, type MessageText } from '../base/text/message.ts'
 
 /** An error that the caller can fix. */
 export class MembershipError extends Error {

@@ -1,5 +1,5 @@
 /** Translates a member's metadata object into updates of its gossiped tags. */
-import { describeValue } from '../base/describe-value.ts'
+import { describeValue } from '../base/text/describe-value.ts'
 import { encodeUtf8 } from '../base/utf8.ts'
 import { TAG_KEY_PATTERN, TAG_METADATA_PREFIX } from '../gossip/tags.ts'
 import { MAX_METADATA_VALUE_BYTES } from '../gossip/wire/member-update.ts'

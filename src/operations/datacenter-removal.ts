@@ -1,7 +1,7 @@
 /** Decides the removal of permanently lost datacenters. Its dry run is allowed, without commands. */
-import type { AdvisedStep } from '../base/advice.ts'
-import { formatList } from '../base/format-list.ts'
-import { command, msg } from '../base/message.ts'
+import type { AdvisedStep } from '../base/text/advice.ts'
+import { formatList } from '../base/text/format-list.ts'
+import { command, msg } from '../base/text/message.ts'
 import { findChangeRisks } from '../cluster/changes/preview/change-risks.ts'
 import {
   listChanges,

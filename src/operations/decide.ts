@@ -2,7 +2,7 @@
  * The one owner of what an operator may do: a pure function from a request and the cluster's state to
  * a decision. The API, the library, `agent.command` and the swarm's operator all ask it.
  */
-import type { AdvisedRejection } from '../base/advice.ts'
+import type { AdvisedRejection } from '../base/text/advice.ts'
 import { createCommandStep } from '../cluster/plan/step.ts'
 import { getCommandLineName } from '../cluster/recovery-advice.ts'
 import { adviseOnDownMembers } from '../reports/outage.ts'

@@ -1,6 +1,6 @@
 /** What `decide` returns. Each entrance only words it. */
-import { createAdvice, type AdvisedStep, type Refusal } from '../base/advice.ts'
-import { command, msg, type MessageText } from '../base/message.ts'
+import { createAdvice, type AdvisedStep, type Refusal } from '../base/text/advice.ts'
+import { command, msg, type MessageText } from '../base/text/message.ts'
 import type { createChangePreview } from '../cluster/changes/preview/dry-run.ts'
 import type { DatacenterRemovalPreview } from '../cluster/changes/recovery/datacenter-removal-preview.ts'
 import type { DatacenterRefusalCode } from '../cluster/changes/recovery/datacenter-removal.ts'

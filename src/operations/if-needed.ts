@@ -1,6 +1,6 @@
 /** The option `ifNeeded`, which makes a change safe to repeat. What is still needed is decided as usual. */
-import { command, msg, setting } from '../base/message.ts'
-import { toSentence } from '../base/sentence.ts'
+import { command, msg, setting } from '../base/text/message.ts'
+import { toSentence } from '../base/text/sentence.ts'
 import { toRingChange } from './change-input.ts'
 import { assessNeed, type RepeatableChange } from './change-need.ts'
 import {

@@ -1,6 +1,6 @@
 /** Resolves the name, host ID or address in a request to one node. Every entrance does that here. */
 import type { WallMillis } from '../base/machine.ts'
-import { command, msg } from '../base/message.ts'
+import { command, msg } from '../base/text/message.ts'
 import { getLastKnownAddress, lookUpInView } from '../cluster/record/member-address.ts'
 import { isFailedGossipOnly } from '../gossip/gossip-only.ts'
 import { findMatchingNodes, type NodeIdentifiers } from '../gossip/member-status.ts'

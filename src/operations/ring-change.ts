@@ -1,5 +1,5 @@
 /** Decides a change of the ring: its guards, its forecast and, for a dry run, its preview. */
-import { toNounPhrase } from '../base/change-labels.ts'
+import { toNounPhrase } from '../base/text/change-labels.ts'
 import { formatChangeLabel, type RingChange } from '../cluster/change-request.ts'
 import { createChangePreview } from '../cluster/changes/preview/dry-run.ts'
 import { getMemberLoads } from '../cluster/changes/wire/load-metadata.ts'

@@ -7,7 +7,7 @@
  * Demanding two accusers would not do. A group that is cut off has two, while a member that keeps
  * pausing often has only one.
  */
-import { getOrCompute } from '../base/cache.ts'
+import { getOrCompute } from '../base/collections/cache.ts'
 import { PHI_CRASH_PROOF } from '../gossip/accusation.ts'
 import type { Gossip } from '../gossip/gossip.ts'
 import type { HostId } from '../gossip/identity.ts'

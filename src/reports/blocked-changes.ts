@@ -4,9 +4,9 @@
  * The stop check, `moves` and the doctor all ask here, so that none of them advises waiting for
  * something that only an operator can bring about.
  */
-import { createAdvice, manualStep, type AdvisedStep } from '../base/advice.ts'
-import { formatList } from '../base/format-list.ts'
-import { sortUnique } from '../base/sort-unique.ts'
+import { createAdvice, manualStep, type AdvisedStep } from '../base/text/advice.ts'
+import { formatList } from '../base/text/format-list.ts'
+import { sortUnique } from '../base/collections/sort-unique.ts'
 import type { HostId } from '../gossip/identity.ts'
 import type { GossipView, MemberView } from '../gossip/view.ts'
 import {

@@ -2,7 +2,7 @@
  * Relates the links that members report as `tcp.blocked` to the nodes that something waits for.
  * Waiting does not help such a node.
  */
-import { manualStep, type AdvisedStep } from '../base/advice.ts'
+import { manualStep, type AdvisedStep } from '../base/text/advice.ts'
 import type { HostId } from '../gossip/identity.ts'
 import { isLiveMember } from '../gossip/member-status.ts'
 import type { GossipView } from '../gossip/view.ts'

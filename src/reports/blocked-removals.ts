@@ -3,7 +3,7 @@
  * ranges has lost rows. The member may have the last copy of those rows, so streaming waits for it,
  * and repair waits for the movement. Only an operator can end that wait.
  */
-import type { AdvisedStep } from '../base/advice.ts'
+import type { AdvisedStep } from '../base/text/advice.ts'
 import type { HostId } from '../gossip/identity.ts'
 import { createCommandStep } from '../cluster/plan/step.ts'
 import { formatNodeNames, type Move, type RingRecord } from '../cluster/record/record.ts'

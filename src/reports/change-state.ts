@@ -5,7 +5,7 @@
  * A record's decision `done` only means that a movement has started. Success therefore needs the
  * records around its end, and is unknown once those are trimmed.
  */
-import { toNounPhrase } from '../base/change-labels.ts'
+import { toNounPhrase } from '../base/text/change-labels.ts'
 import { isRolledBackByVoters } from '../cluster/changes/requests/cancel-requests.ts'
 import type { RingChange } from '../cluster/change-request.ts'
 import { findJoinMove } from '../cluster/changes/preview/preview.ts'

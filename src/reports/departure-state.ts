@@ -2,7 +2,7 @@
  * The part of the resolver (`change-state.ts`) that judges a departure by its node's ban. It serves
  * requests that found the node gone already, and repeated commands.
  */
-import { memoize } from '../base/cache.ts'
+import { memoize } from '../base/collections/cache.ts'
 import {
   CONFIRMING_BANS,
   confirmsDeparture,

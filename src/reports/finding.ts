@@ -3,8 +3,8 @@
  * rendered here from the declarations in `findings/`. Scripts and alerts depend on the codes, so a
  * code is never renamed and never changes its meaning.
  */
-import { createAdvice, describeSteps, type Advice, type AdvisedStep } from '../base/advice.ts'
-import { msg, type StructuredMessage, type MessageText } from '../base/message.ts'
+import { createAdvice, describeSteps, type Advice, type AdvisedStep } from '../base/text/advice.ts'
+import { msg, type StructuredMessage, type MessageText } from '../base/text/message.ts'
 import type { HostId } from '../gossip/identity.ts'
 import { DATA_FINDINGS } from './findings/data-findings.ts'
 import type { FindingDefinition } from './findings/definition.ts'

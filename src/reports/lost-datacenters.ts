@@ -1,6 +1,6 @@
 /** Recognizes datacenters in which every member is down, and advises on them as a whole. */
-import type { AdvisedStep } from '../base/advice.ts'
-import { compareNatural } from '../base/natural-order.ts'
+import type { AdvisedStep } from '../base/text/advice.ts'
+import { compareNatural } from '../base/text/natural-order.ts'
 import type { HostId } from '../gossip/identity.ts'
 import type { RecordMember, RingRecord } from '../cluster/record/record.ts'
 import {

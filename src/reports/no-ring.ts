@@ -6,9 +6,9 @@
  */
 import { isLiveMember } from '../gossip/member-status.ts'
 import { EPHEMERAL_METADATA_KEY } from '../base/metadata-keys.ts'
-import { manualStep, type AdvisedStep } from '../base/advice.ts'
-import { formatList } from '../base/format-list.ts'
-import { msg, remoteCommand, setting, type MessageText } from '../base/message.ts'
+import { manualStep, type AdvisedStep } from '../base/text/advice.ts'
+import { formatList } from '../base/text/format-list.ts'
+import { msg, remoteCommand, setting, type MessageText } from '../base/text/message.ts'
 import { judgeBootstrap, type BootstrapObservation } from '../cluster/bootstrap-verdict.ts'
 import { findRingMember } from '../cluster/record/record.ts'
 import { withoutGossipOnly } from '../gossip/gossip-only.ts'

@@ -6,9 +6,9 @@
  * which it applies. See `AdvisedStep`.
  */
 import { isLiveMember } from '../gossip/member-status.ts'
-import { manualStep, type AdvisedStep } from '../base/advice.ts'
-import { formatList } from '../base/format-list.ts'
-import { command, msg } from '../base/message.ts'
+import { manualStep, type AdvisedStep } from '../base/text/advice.ts'
+import { formatList } from '../base/text/format-list.ts'
+import { command, msg } from '../base/text/message.ts'
 import type { HostId } from '../gossip/identity.ts'
 import type { GossipView, MemberView } from '../gossip/view.ts'
 import { getLastKnownAddress, lookUpInView } from '../cluster/record/member-address.ts'

@@ -4,7 +4,7 @@
  */
 import type { Address } from '../base/machine.ts'
 import { BROKEN_LINKS_METADATA_KEY, findMetadataValue } from '../base/metadata-keys.ts'
-import { compareNatural } from '../base/natural-order.ts'
+import { compareNatural } from '../base/text/natural-order.ts'
 import { withoutGossipOnly } from '../gossip/gossip-only.ts'
 import { computeInstanceId, type HostId } from '../gossip/identity.ts'
 import { findInternalAddressUsedBy } from '../gossip/internal-address.ts'

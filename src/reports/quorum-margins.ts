@@ -3,7 +3,7 @@
  * other node would not reach a majority of counted members without it. Relayed requests do not
  * count, because ring changes, locks and streaming use only direct links.
  */
-import { getOrCompute } from '../base/cache.ts'
+import { getOrCompute } from '../base/collections/cache.ts'
 import type { HostId } from '../gossip/identity.ts'
 import { majority } from '../cluster/record/record.ts'
 import type { Availability } from './availability.ts'

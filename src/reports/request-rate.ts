@@ -1,5 +1,5 @@
 /** The rows per second that a node reads or writes as a replica, as it gossips them. */
-import { decodePrefix, encodeToBytes, roundedVarint } from '../base/codec.ts'
+import { decodePrefix, encodeToBytes, roundedVarint } from '../base/wire/codec.ts'
 import { findMetadataValue, REQUEST_RATE_METADATA_KEY } from '../base/metadata-keys.ts'
 import { isLiveMember } from '../gossip/member-status.ts'
 import type { MemberView } from '../gossip/view.ts'

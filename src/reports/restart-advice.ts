@@ -1,8 +1,8 @@
 /** Advises on members that are down, including those whose host now runs a different node. */
 import { isLiveMember } from '../gossip/member-status.ts'
-import type { AdvisedStep } from '../base/advice.ts'
+import type { AdvisedStep } from '../base/text/advice.ts'
 import { splitAddress } from '../base/address.ts'
-import { formatList } from '../base/format-list.ts'
+import { formatList } from '../base/text/format-list.ts'
 import type { HostId } from '../gossip/identity.ts'
 import type { MemberView } from '../gossip/view.ts'
 import { getLastKnownAddress, lookUpInView } from '../cluster/record/member-address.ts'

@@ -1,6 +1,6 @@
 /** Offers a standby agent as the replacement of a dead member, which saves starting a new agent. */
-import type { AdvisedStep } from '../base/advice.ts'
-import { compareNatural } from '../base/natural-order.ts'
+import type { AdvisedStep } from '../base/text/advice.ts'
+import { compareNatural } from '../base/text/natural-order.ts'
 import { isStandby } from '../cluster/changes/wire/standby-metadata.ts'
 import { getStoreKinds } from '../cluster/changes/wire/streaming-metadata.ts'
 import { getJoiningNode } from '../cluster/change-request.ts'

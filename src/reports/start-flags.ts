@@ -3,7 +3,7 @@
  * ring record alone does not provide.
  */
 import { getMemberStatus } from '../gossip/member-status.ts'
-import { formatSteps, type AdvisedStep } from '../base/advice.ts'
+import { formatSteps, type AdvisedStep } from '../base/text/advice.ts'
 import { isLoopback, splitAddress } from '../base/address.ts'
 import type { Address } from '../base/machine.ts'
 import { withoutGossipOnly } from '../gossip/gossip-only.ts'

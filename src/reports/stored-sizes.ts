@@ -1,5 +1,5 @@
 /** The sizes of the keyspaces on disk, by node and in total, as the nodes gossip them. */
-import { compareNatural } from '../base/natural-order.ts'
+import { compareNatural } from '../base/text/natural-order.ts'
 import { getMemberLoads, hashKeyspace } from '../cluster/changes/wire/load-metadata.ts'
 import type { RingRecord } from '../cluster/record/record.ts'
 import type { HostId } from '../gossip/identity.ts'

@@ -1,13 +1,13 @@
 /** Explains why `expect` is not met: agents are missing, or run with another value of it. */
-import { formatList } from '../base/format-list.ts'
-import { joinMessages, msg, setting, type MessageText } from '../base/message.ts'
+import { formatList } from '../base/text/format-list.ts'
+import { joinMessages, msg, setting, type MessageText } from '../base/text/message.ts'
 import {
   BOOTSTRAP_METADATA_KEY,
   EPHEMERAL_METADATA_KEY,
   findMetadataValue,
   STANDBY_METADATA_KEY,
 } from '../base/metadata-keys.ts'
-import { formatCount } from '../base/quantity.ts'
+import { formatCount } from '../base/text/quantity.ts'
 import { decodeBootstrapOffer } from '../cluster/changes/wire/ring-metadata.ts'
 import { isLiveMember } from '../gossip/member-status.ts'
 import type { MemberView } from '../gossip/view.ts'

@@ -1,9 +1,9 @@
 /**
  * Lists the nodes that a pending change is waiting for, with reasons that an operator can act on.
  */
-import { formatCount } from '../base/quantity.ts'
-import { compareNatural } from '../base/natural-order.ts'
-import { toNounPhrase } from '../base/change-labels.ts'
+import { formatCount } from '../base/text/quantity.ts'
+import { compareNatural } from '../base/text/natural-order.ts'
+import { toNounPhrase } from '../base/text/change-labels.ts'
 import type { HostId } from '../gossip/identity.ts'
 import type { GossipView } from '../gossip/view.ts'
 import { formatChangeLabel } from '../cluster/change-request.ts'

@@ -10,7 +10,7 @@
  * A gap is the range between two adjacent tokens. A balancing domain is a datacenter or rack that
  * is balanced independently, and a zone is a mutable copy of its tokens (see `zone.ts`).
  */
-import { getOrCompute } from '../base/cache.ts'
+import { getOrCompute } from '../base/collections/cache.ts'
 import { assert, assertDefined } from '../base/assert.ts'
 import { Random } from '../base/random.ts'
 import { withoutTokens, getWeight, type TokenAssignment, type Member } from './member.ts'

@@ -3,7 +3,7 @@
  * `fair-share.ts`). The imbalance of a datacenter or a ring is that of its fullest node.
  */
 import { at } from '../base/assert.ts'
-import { memoize } from '../base/cache.ts'
+import { memoize } from '../base/collections/cache.ts'
 import { computeFairShares } from './fair-share.ts'
 import type { Member } from './member.ts'
 import { getOwnership } from './ownership.ts'

@@ -1,5 +1,5 @@
 /** Computes the fraction of the ring that each member owns, and statistics for each rack. */
-import { memoize } from '../base/cache.ts'
+import { memoize } from '../base/collections/cache.ts'
 import { at } from '../base/assert.ts'
 import { getWeight, type Member } from './member.ts'
 import { getEffectiveLocation, type Placement } from './placement.ts'

@@ -2,8 +2,8 @@
  * Validates a topology file, which lists nodes with their tokens and the replication. All problems
  * are reported at once. A node that has a count instead of a list gets its tokens allocated.
  */
-import { findClosestName } from '../base/closest-name.ts'
-import { truncateText } from '../base/escape-text.ts'
+import { findClosestName } from '../base/text/closest-name.ts'
+import { truncateText } from '../base/text/escape-text.ts'
 import { allocateTokensForAll } from './allocate.ts'
 import { DEFAULT_RACK, type TokenAssignment } from './member.ts'
 import { LATEST_ALLOCATION_RULES } from './rack-mixing.ts'

@@ -13,7 +13,7 @@
  * An intention exists only in its owner's memory, and only during one attempt. It needs no expiry,
  * because it ends with its process.
  */
-import { decodePrefix, type Codec } from '../base/codec.ts'
+import { decodePrefix, type Codec } from '../base/wire/codec.ts'
 import type { Address, Millis } from '../base/machine.ts'
 import { unknownMethodError, type Service } from '../base/rpc.ts'
 import type { HostId } from '../gossip/identity.ts'

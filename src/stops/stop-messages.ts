@@ -1,5 +1,5 @@
 /** The requests of a safe stop. They use the RPC transport of rows, whose links they test. */
-import { choice, flag, list, struct, union, varint, type Infer } from '../base/codec.ts'
+import { choice, flag, list, struct, union, varint, type Infer } from '../base/wire/codec.ts'
 import { hostId } from '../cluster/record/fields.ts'
 import { MAX_RECORD_MEMBERS } from '../cluster/record/record.ts'
 

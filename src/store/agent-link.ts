@@ -1,7 +1,7 @@
 /** What a store needs of its agent. `FollowedAgent` provides it over HTTP. */
-import { getOrCompute } from '../base/cache.ts'
+import { getOrCompute } from '../base/collections/cache.ts'
 import type { Client, DataPlaneTask, StoreProbe } from '../client/client.ts'
-import type { DeepReadonly } from '../client/response-types.ts'
+import type { DeepReadonly } from '../client/api/response-types.ts'
 import type { AgentRing } from './ring-binding.ts'
 import { StoreRoutes, type ServedRanges } from './routing.ts'
 

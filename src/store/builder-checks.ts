@@ -1,6 +1,6 @@
 /** Runs the direct checks of the builder's storage and transport, when `murmur contract` asks. */
 import { writeFile } from 'node:fs/promises'
-import { errorMessage } from '../base/error-details.ts'
+import { errorMessage } from '../base/text/error-details.ts'
 import type { RowStorage, StoreTransport } from './row-storage.ts'
 import { checkStorage } from './storage-check.ts'
 import { canSendTo, checkTransport } from './transport-check.ts'

@@ -2,7 +2,7 @@
  * Reads and writes at a quorum. Both take two rounds, as in the ABD register (Attiya, Bar-Noy and
  * Dolev, 1995), so they are linearizable whatever the clocks show.
  */
-import { errorMessage } from '../base/error-details.ts'
+import { errorMessage } from '../base/text/error-details.ts'
 import { onAbort } from '../client/when-aborted.ts'
 import type { MissedWriteTable } from './missed-writes.ts'
 import type { PeerCall, PeerReply } from './peer-messages.ts'

@@ -3,7 +3,7 @@
  * same format.
  */
 import * as v from 'valibot'
-import { errorMessage } from '../base/error-details.ts'
+import { errorMessage } from '../base/text/error-details.ts'
 import type { KeyVersion } from './pages.ts'
 import type { StoreRow } from './row-storage.ts'
 

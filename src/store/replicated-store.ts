@@ -7,7 +7,7 @@ import type { RowStorage, StoreTransport } from './row-storage.ts'
 import { systemRuntime } from './runtime.ts'
 import type { OwnRanges, StoreCallOptions, StoreKeyspace, KeyReplica } from './store-keyspace.ts'
 import { StoreNode } from './store-node.ts'
-import { checkOptions, type OptionNames } from '../base/option-names.ts'
+import { checkOptions, type OptionNames } from '../base/settings/option-names.ts'
 
 /** Options of a {@link ReplicatedStore}. */
 export interface ReplicatedStoreOptions {

@@ -1,7 +1,7 @@
 /** The routes that a store enforces, and how they follow those of its agent. */
-import { memoize } from '../base/cache.ts'
-import type { DeepReadonly } from '../client/response-types.ts'
-import type { RouteResponse } from '../client/route-types.ts'
+import { memoize } from '../base/collections/cache.ts'
+import type { DeepReadonly } from '../client/api/response-types.ts'
+import type { RouteResponse } from '../client/api/route-types.ts'
 
 export interface RangeRoute {
   /** The range (left, right]. */

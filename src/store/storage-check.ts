@@ -2,7 +2,7 @@
  * Checks a `RowStorage` directly, when `murmur contract` asks for it. A cluster cannot show every
  * mistake: some need a rare token or a race. `go/store/storage_check.go` takes the same steps.
  */
-import { errorMessage } from '../base/error-details.ts'
+import { errorMessage } from '../base/text/error-details.ts'
 import { formatBytes, formatDifference } from './difference.ts'
 import type { RowStorage, StoreRow } from './row-storage.ts'
 import {

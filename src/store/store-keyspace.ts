@@ -5,7 +5,7 @@ import { MAX_STORE_VALUE_BYTES } from './pages.ts'
 import type { Routing } from './routing.ts'
 import type { TokenInterval } from './row-storage.ts'
 import { computeKeyToken, toIntervals } from './token-intervals.ts'
-import { checkOptions } from '../base/option-names.ts'
+import { checkOptions } from '../base/settings/option-names.ts'
 import { waitUnlessAborted } from '../client/when-aborted.ts'
 
 /** A node that stores a key. */

@@ -3,7 +3,7 @@
  * damaged message is rare, and retries hide it. `go/store/transport_check.go` takes the same steps.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { errorMessage } from '../base/error-details.ts'
+import { errorMessage } from '../base/text/error-details.ts'
 import { formatDifference } from './difference.ts'
 import { decodeReply, encodeMessage, type PeerReply } from './peer-messages.ts'
 import type { StoreTransport } from './row-storage.ts'

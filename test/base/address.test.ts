@@ -6,7 +6,7 @@ import { isIP } from 'node:net'
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
 import { joinAddress, readAddress, splitAddress, writeAddress } from '../../src/base/address.ts'
-import { Reader, Writer } from '../../src/base/bytes.ts'
+import { Reader, Writer } from '../../src/base/wire/bytes.ts'
 
 const port = fc.integer({ min: 1, max: 65535 })
 const v4 = fc.ipV4()

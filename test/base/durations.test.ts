@@ -1,9 +1,9 @@
 /** Backoffs and the codec for measurements stay meaningful for any duration or count. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { MAX_VARINT } from '../../src/base/bytes.ts'
-import { decodeBytes, encodeToBytes, roundedVarint } from '../../src/base/codec.ts'
-import { formatSeconds } from '../../src/base/quantity.ts'
+import { MAX_VARINT } from '../../src/base/wire/bytes.ts'
+import { decodeBytes, encodeToBytes, roundedVarint } from '../../src/base/wire/codec.ts'
+import { formatSeconds } from '../../src/base/text/quantity.ts'
 import { getBackoffFactor } from '../../src/base/timers.ts'
 import { anyCount, anySpan, ascending, forAll } from '../harness/spans.ts'
 

@@ -1,8 +1,8 @@
 /** Tests human-readable formatting of durations, name lists and errors. */
 import { expect, test } from '@jest/globals'
-import { formatList } from '../../src/base/format-list.ts'
-import { formatSeconds } from '../../src/base/quantity.ts'
-import { errorCodes, errorMessage } from '../../src/base/error-details.ts'
+import { formatList } from '../../src/base/text/format-list.ts'
+import { formatSeconds } from '../../src/base/text/quantity.ts'
+import { errorCodes, errorMessage } from '../../src/base/text/error-details.ts'
 
 test('durations are formatted in two units, and negative durations as 0 s', () => {
   expect([-3700, -0.4, 0, 59.2, 7500].map(formatSeconds)).toEqual([

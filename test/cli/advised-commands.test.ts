@@ -7,14 +7,14 @@ import type { Command } from 'commander'
 import { findApiFlag, createCommandStyle } from '../../src/cli/client/command-style.ts'
 import { liveSettings } from '../../src/agent/configuration/live-settings.ts'
 import { apiOption } from '../../src/cli/query-options.ts'
-import { createAdvice, toApiStep } from '../../src/base/advice.ts'
+import { createAdvice, toApiStep } from '../../src/base/text/advice.ts'
 import {
   command as advise,
   msg,
   remoteCommand,
   renderMessage,
   type MessageText,
-} from '../../src/base/message.ts'
+} from '../../src/base/text/message.ts'
 import { resolveTargetUrl } from '../../src/cli/client/target.ts'
 import { buildProgram } from '../../src/cli/program.ts'
 import { runCli } from '../../src/cli/run.ts'

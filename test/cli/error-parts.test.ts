@@ -1,7 +1,7 @@
 /** A command in the message of an agent's error reaches the user as a value, and not as a sentence. */
 import { expect, test } from '@jest/globals'
 import { createErrorBody } from '../../src/agent/api/error-response.ts'
-import { command, msg } from '../../src/base/message.ts'
+import { command, msg } from '../../src/base/text/message.ts'
 import { runCli } from '../../src/cli/run.ts'
 import { FakeContext, sendJson, withServer } from './fake-context.ts'
 

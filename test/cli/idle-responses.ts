@@ -1,5 +1,5 @@
 /** The responses of an agent that has nothing to report. Tests override the fields that they are about. */
-import type { DoctorResponse, MovesResponse } from '../../src/client/change-schemas.ts'
+import type { DoctorResponse, MovesResponse } from '../../src/client/api/change-schemas.ts'
 
 export const IDLE_MOVES = {
   ...{ epoch: 1, frozen: false, moves: [], intents: [] },

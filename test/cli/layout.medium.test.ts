@@ -3,9 +3,13 @@
  * fixed inputs.
  */
 import { describe, expect, test } from '@jest/globals'
-import type { Explanation, GossipMember, InfoResponse } from '../../src/client/response-schemas.ts'
+import type {
+  Explanation,
+  GossipMember,
+  InfoResponse,
+} from '../../src/client/api/response-schemas.ts'
 import { formatClusterSettings, formatMoves } from '../../src/cli/layout/changes.ts'
-import type { MovesResponse } from '../../src/client/change-schemas.ts'
+import type { MovesResponse } from '../../src/client/api/change-schemas.ts'
 import { formatEventLine } from '../../src/cli/layout/event.ts'
 import { NodeNames, parseDisplayEvent } from '../../src/cli/layout/event-text.ts'
 import { NO_COLOURS } from '../../src/cli/command-context.ts'
@@ -21,7 +25,7 @@ import { formatInfo } from '../../src/cli/layout/info.ts'
 import { formatReplicas } from '../../src/features/common/cli/replicas-layout.ts'
 import { findSuspicionReports, formatExplanation } from '../../src/cli/layout/explanation.ts'
 import { formatTable } from '../../src/cli/layout/table.ts'
-import { compareNatural } from '../../src/base/natural-order.ts'
+import { compareNatural } from '../../src/base/text/natural-order.ts'
 import {
   formatAge,
   formatClockTime,

@@ -7,7 +7,7 @@ import { assignColours, NODE_COLOURS } from '../../src/cli/layout/node-colours.t
 import { drawRing, type RingDrawing } from '../../src/cli/layout/ring-drawing.ts'
 import type { ColourDepth } from '../../src/cli/terminal/circle.ts'
 import { visibleLength } from '../../src/cli/terminal/clip.ts'
-import { responseSchemas } from '../../src/client/response-schemas.ts'
+import { responseSchemas } from '../../src/client/api/response-schemas.ts'
 import { findKeyspace } from '../../src/cluster/keyspace.ts'
 import { getAllocationReplication, getTokenRing } from '../../src/cluster/plan/layout.ts'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'

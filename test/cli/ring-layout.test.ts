@@ -3,7 +3,7 @@
  * `endpoints` and `describering`.
  */
 import { describe, expect, test } from '@jest/globals'
-import type { RingResponse } from '../../src/client/response-schemas.ts'
+import type { RingResponse } from '../../src/client/api/response-schemas.ts'
 import {
   formatEndpoints,
   formatEndpointsNote,

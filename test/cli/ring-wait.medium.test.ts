@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { ChangeTracker, type ChangeResult } from '../../src/client/change-tracker.ts'
-import type { ChangeBody } from '../../src/client/request-schemas.ts'
+import type { ChangeBody } from '../../src/client/api/request-schemas.ts'
 import { AgentUnreachable, EXIT_FAILURE, EXIT_USAGE } from '../../src/cli/failure.ts'
 import { runCli } from '../../src/cli/run.ts'
 import { confirmVoidRequests } from '../../src/cli/changes/change-outcome.ts'

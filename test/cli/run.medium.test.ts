@@ -5,7 +5,7 @@
 import { describe, expect, jest, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { agentSettings, MAIN_KEYS } from '../../src/agent/configuration/settings.ts'
-import { flagName } from '../../src/base/settings.ts'
+import { flagName } from '../../src/base/settings/settings.ts'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
 import { addForeignCommands, MurmurProgram } from '../../src/cli/foreign-commands.ts'
 import { FOREIGN_COMMANDS } from '../../src/cli/foreign-equivalents.ts'

@@ -5,7 +5,7 @@
 import { expect, jest, test } from '@jest/globals'
 import * as fc from 'fast-check'
 import { API_METADATA_KEY } from '../../src/base/metadata-keys.ts'
-import { HOST_ID_HEADER } from '../../src/client/identity-headers.ts'
+import { HOST_ID_HEADER } from '../../src/client/api/identity-headers.ts'
 import { Client } from '../../src/client/index.ts'
 
 /**

@@ -7,7 +7,7 @@ import { HttpResponse } from '../../src/agent/api/http-response.ts'
 import { assertDefined } from '../../src/base/assert.ts'
 import { startTimer } from '../../src/agent/system/clock.ts'
 import { RowSlicer } from '../../src/features/kv/agent/row-slicer.ts'
-import { ByteSemaphore } from '../../src/base/byte-semaphore.ts'
+import { ByteSemaphore } from '../../src/base/collections/byte-semaphore.ts'
 import { Client, ClientError } from '../../src/client/index.ts'
 import { serveIndependentWrites } from '../../src/features/kv/agent/independent-writes.ts'
 

@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.ts'
-import { withDefaults } from '../../src/base/settings.ts'
+import { withDefaults } from '../../src/base/settings/settings.ts'
 import { Random } from '../../src/base/random.ts'
 import { RingConsensus } from '../../src/cluster/changes/ring-consensus.ts'
 import { WallTime } from '../../src/gossip/table/wall-time.ts'

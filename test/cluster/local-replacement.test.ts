@@ -5,7 +5,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.ts'
-import type { ConsistencyLevel } from '../../src/base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../src/base/settings/consistency-level.ts'
 import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.ts'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
 import { getReplicaPlan, type ReplicaSet } from '../../src/cluster/plan/replica-plan.ts'

@@ -6,7 +6,7 @@ import { describe, expect, test } from '@jest/globals'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
 import { MemberLifetime } from '../../src/base/member-lifetime.ts'
-import { withDefaults } from '../../src/base/settings.ts'
+import { withDefaults } from '../../src/base/settings/settings.ts'
 import { Random } from '../../src/base/random.ts'
 import { ChangeRequests } from '../../src/cluster/changes/requests/requests.ts'
 import {

@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
 import { assertDefined } from '../../src/base/assert.ts'
-import { decodeBytes, encodeToBytes } from '../../src/base/codec.ts'
+import { decodeBytes, encodeToBytes } from '../../src/base/wire/codec.ts'
 import { Random } from '../../src/base/random.ts'
 import { applyDelta, computeDelta, RecordDelta } from '../../src/cluster/record/delta.ts'
 import { digestHex } from '../../src/cluster/record/digest.ts'

@@ -3,7 +3,7 @@
  * destructive ones last.
  */
 import { expect, test } from '@jest/globals'
-import type { AdvisedStep } from '../../src/base/advice.ts'
+import type { AdvisedStep } from '../../src/base/text/advice.ts'
 import { assertDefined } from '../../src/base/assert.ts'
 import { listRecoverySteps, type QuorumLoss } from '../../src/cluster/recovery-advice.ts'
 import { bootstrapRing, hostIdFor } from './fixture.ts'

@@ -3,7 +3,7 @@
  * linear in the input size. A timeout stops infinite loops that make no reader calls.
  */
 import vm from 'node:vm'
-import { Reader } from '../../src/base/bytes.ts'
+import { Reader } from '../../src/base/wire/bytes.ts'
 
 /** Allowed reader calls: `each` per input byte, plus the constant `base`. */
 const READER_CALL_BUDGET = { perByte: 8, base: 400 }

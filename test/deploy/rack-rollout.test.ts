@@ -7,7 +7,7 @@ import { ApiUnavailable, ApiUnreachable, withRetries } from '../../deploy/helm/t
 import { RolloutEnded, awaitRolloutJob, pauseRollout } from '../../deploy/helm/turns.mjs'
 import { rollOutByRack, type JobState, type Rack } from '../../deploy/helm/turns.mjs'
 import { assertDefined } from '../../src/base/assert.ts'
-import { errorMessage } from '../../src/base/error-details.ts'
+import { errorMessage } from '../../src/base/text/error-details.ts'
 
 /** The pods after each upgrade. */
 const PODS = ['a-0', 'a-1', 'b-0', 'b-1', 'c-0', 'c-1']

@@ -1,7 +1,7 @@
 /** fast-check generators for every valid gossip rumor and message, and an encoder for them. */
 import * as fc from 'fast-check'
 import { fromReleasedPhi } from '../../src/gossip/accusation.ts'
-import { Writer } from '../../src/base/bytes.ts'
+import { Writer } from '../../src/base/wire/bytes.ts'
 import {
   MAX_ACCUSERS,
   WIRE_NUMBER_LIMIT,

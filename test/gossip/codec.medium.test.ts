@@ -5,7 +5,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { Reader, Writer } from '../../src/base/bytes.ts'
+import { Reader, Writer } from '../../src/base/wire/bytes.ts'
 import { WIRE_NUMBER_LIMIT, readRumor, writeRumor } from '../../src/gossip/wire/member-update.ts'
 import { fnv1a, decodeGossipMessage, SECTION, WIRE_VERSION } from '../../src/gossip/wire/codec.ts'
 import type { Identity } from '../../src/gossip/identity.ts'

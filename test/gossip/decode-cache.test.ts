@@ -1,7 +1,7 @@
 /** Tests that the decode cache returns the same values as decoding field by field. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { Reader, Writer } from '../../src/base/bytes.ts'
+import { Reader, Writer } from '../../src/base/wire/bytes.ts'
 import { DecodeCache } from '../../src/gossip/wire/decode-cache.ts'
 
 interface Sample {

@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
 import { MemberLifetime } from '../../src/base/member-lifetime.ts'
 import { Random } from '../../src/base/random.ts'
-import { withDefaults } from '../../src/base/settings.ts'
+import { withDefaults } from '../../src/base/settings/settings.ts'
 import {
   computeSilencePhi,
   estimateSilence,

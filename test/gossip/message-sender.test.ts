@@ -5,7 +5,7 @@
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
 import { at } from '../../src/base/assert.ts'
-import { Writer } from '../../src/base/bytes.ts'
+import { Writer } from '../../src/base/wire/bytes.ts'
 import { MAX_SPENT_RUMORS } from '../../src/gossip/dissemination/spent-rumors.ts'
 import type { MemberUpdate, Rumor } from '../../src/gossip/wire/member-update.ts'
 import {

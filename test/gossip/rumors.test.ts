@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { Writer } from '../../src/base/bytes.ts'
+import { Writer } from '../../src/base/wire/bytes.ts'
 import {
   RUMOR_CONTENT,
   RumorQueue,

@@ -1,6 +1,6 @@
 /** Tests that the default gossip settings and every profile are valid and consistent. */
 import { describe, expect, test } from '@jest/globals'
-import { resolveSettings } from '../../src/base/settings.ts'
+import { resolveSettings } from '../../src/base/settings/settings.ts'
 import { findSettingConflicts } from '../../src/gossip/setting-conflicts.ts'
 import { gossipSettings, createGossipSettings } from '../../src/gossip/settings.ts'
 

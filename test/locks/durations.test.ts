@@ -1,7 +1,7 @@
 /** Leases, backoffs and lock messages stay meaningful for any duration or count. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { MAX_VARINT } from '../../src/base/bytes.ts'
+import { MAX_VARINT } from '../../src/base/wire/bytes.ts'
 import { assertDefined } from '../../src/base/assert.ts'
 import { Random } from '../../src/base/random.ts'
 import { hostIdFromWords } from '../../src/gossip/identity.ts'

@@ -1,6 +1,6 @@
 /** Runs this checkout's planner on recorded inputs. */
 import { assertDefined } from '../../src/base/assert.ts'
-import { decodeBytes } from '../../src/base/codec.ts'
+import { decodeBytes } from '../../src/base/wire/codec.ts'
 import {
   listOmittedByRecovery,
   listSurvivors,

@@ -1,6 +1,6 @@
 /** Prints random histories of this checkout's planner at its highest feature level. See README.md. */
 import { assertDefined } from '../../src/base/assert.ts'
-import { encodeToBytes } from '../../src/base/codec.ts'
+import { encodeToBytes } from '../../src/base/wire/codec.ts'
 import { Random } from '../../src/base/random.ts'
 import { createVoterRollback } from '../../src/cluster/changes/requests/cancel-requests.ts'
 import {

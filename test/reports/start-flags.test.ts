@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { ENCRYPTION_METADATA_KEY } from '../../src/base/metadata-keys.ts'
-import { getStepCommand } from '../../src/base/advice.ts'
+import { getStepCommand } from '../../src/base/text/advice.ts'
 import { addClusterFlags } from '../../src/reports/start-flags.ts'
 import type { GossipView, MemberView } from '../../src/gossip/view.ts'
 

@@ -7,7 +7,7 @@ import { PEER_SEARCH_MS } from '../../src/gossip/table/awaited-members.ts'
 import { describeCluster } from '../../src/reports/cluster-description.ts'
 import { adviseOnDownMembers } from '../../src/reports/outage.ts'
 import { findStopObjections } from '../../src/reports/stop-safety.ts'
-import { getOrCompute } from '../../src/base/cache.ts'
+import { getOrCompute } from '../../src/base/collections/cache.ts'
 import { AssembledCluster } from '../agent/assembled-cluster.ts'
 import {
   bootstrapCluster,

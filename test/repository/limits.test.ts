@@ -9,7 +9,7 @@ import {
   MAX_INCOMPLETE_BYTES,
   MAX_UPLOAD_BYTES,
 } from '../../src/agent/api/upload-memory.ts'
-import { MAX_API_BATCH_ROWS } from '../../src/client/request-schemas.ts'
+import { MAX_API_BATCH_ROWS } from '../../src/client/api/request-schemas.ts'
 import {
   MAX_LOCK_STREAMS,
   MAX_LOCKS_PER_SESSION,
@@ -54,7 +54,7 @@ import { MAX_ITEMS, TOTAL_BUDGET_BYTES } from '../../src/features/history/agent/
 import { SEGMENT_BYTES } from '../../src/features/history/agent/history-files.ts'
 import { EPHEMERAL_CHARS } from '../../src/features/history/agent/history-log.ts'
 import { MAX_EXCERPT_BYTES } from '../../src/features/history/agent/messages.ts'
-import { MAX_NESTING_DEPTH } from '../../src/base/json.ts'
+import { MAX_NESTING_DEPTH } from '../../src/base/wire/json.ts'
 import { MAX_TOPOLOGY_BYTES } from '../../src/features/planner/cli/topology-source.ts'
 import { MAX_RUN_DAYS } from '../../simulations/command/common-schema.ts'
 import { MAX_EDGE_FILE_BYTES } from '../../simulations/command/data-files/edge-list.ts'

@@ -35,5 +35,5 @@ function findTexts(pattern: RegExp): Source[] {
 }
 
 test('only the declaration of its route names drain --check', () => {
-  expect(findTexts(STOP_CHECK).map(({ path }) => path)).toEqual(['src/client/routes.ts'])
+  expect(findTexts(STOP_CHECK).map(({ path }) => path)).toEqual(['src/client/api/routes.ts'])
 })

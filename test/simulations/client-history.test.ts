@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { ClientHistory } from '../../simulations/swarm/ring/checkers/history.ts'
 import { OperationHistory } from '../../simulations/swarm/ring/checkers/operation-history.ts'
-import type { ConsistencyLevel } from '../../src/base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../src/base/settings/consistency-level.ts'
 import { encodeUtf8 } from '../../src/base/utf8.ts'
 import { encodeRowEntry } from '../../src/features/kv/core/row.ts'
 import { bootstrapRing, hostIdFor } from '../cluster/fixture.ts'

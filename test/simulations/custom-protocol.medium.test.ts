@@ -10,7 +10,7 @@ import type {
   SimulatedMachine,
   SimulatedProtocol,
 } from '../../src/base/simulated-protocol.ts'
-import { withDefaults } from '../../src/base/settings.ts'
+import { withDefaults } from '../../src/base/settings/settings.ts'
 import { churnScenario } from '../../simulations/scenarios/built-in/churn.ts'
 import { detectionScenario } from '../../simulations/scenarios/built-in/detection.ts'
 import type { NamedScenario } from '../../simulations/scenarios/built-in/named.ts'

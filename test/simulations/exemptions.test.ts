@@ -10,7 +10,7 @@ import { LockChecks } from '../../simulations/swarm/locks/checkers/lock-checks.t
 import { injectFault, type Fault } from '../../simulations/engine/fault.ts'
 import { World } from '../../simulations/engine/world.ts'
 import { assertDefined, at } from '../../src/base/assert.ts'
-import { compareBytes } from '../../src/base/byte-order.ts'
+import { compareBytes } from '../../src/base/wire/byte-order.ts'
 import { encodeUtf8 } from '../../src/base/utf8.ts'
 import { createChangeRequest, NO_AUTHOR } from '../../src/cluster/change-request.ts'
 import { encodeRowEntry } from '../../src/features/kv/core/row.ts'

@@ -6,7 +6,7 @@ import { MissedWriteChecks } from '../../simulations/swarm/ring/checkers/missed-
 import { KEYSPACE } from '../../simulations/swarm/ring/keyspace.ts'
 import { RowStore } from '../../simulations/swarm/ring/simulated-parts/row-store.ts'
 import { assertDefined, at } from '../../src/base/assert.ts'
-import { getOrCompute } from '../../src/base/cache.ts'
+import { getOrCompute } from '../../src/base/collections/cache.ts'
 import { encodeUtf8 } from '../../src/base/utf8.ts'
 import { decodeRowLocation, encodeRowEntry, getRangeSpans } from '../../src/features/kv/core/row.ts'
 import {

@@ -1,7 +1,7 @@
 /** Asserts the shape of the failure detector's trade-off, which bench/README.md tabulates. */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.ts'
-import { getOrCompute } from '../../src/base/cache.ts'
+import { getOrCompute } from '../../src/base/collections/cache.ts'
 import { Random } from '../../src/base/random.ts'
 import { protocolSettings, type ProtocolSettings } from '../../src/gossip/protocol-settings.ts'
 import { MeasuredRun } from '../../simulations/scenarios/measures/measured.ts'

@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { RowStore } from '../../simulations/swarm/ring/simulated-parts/row-store.ts'
 import { VirtualStorage } from '../../simulations/swarm/ring/simulated-parts/virtual-storage.ts'
-import { compareBytes } from '../../src/base/byte-order.ts'
+import { compareBytes } from '../../src/base/wire/byte-order.ts'
 import { encodeUtf8 } from '../../src/base/utf8.ts'
 import { encodeRowEntry } from '../../src/features/kv/core/row.ts'
 import { CorruptRowError, type Entry } from '../../src/base/storage.ts'

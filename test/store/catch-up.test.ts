@@ -1,7 +1,7 @@
 /** When a store may forget that a replica has missed a write. */
 import { expect, jest, test } from '@jest/globals'
 import type { DataPlaneTask } from '../../src/client/client.ts'
-import type { RouteResponse } from '../../src/client/route-types.ts'
+import type { RouteResponse } from '../../src/client/api/route-types.ts'
 import { StoreCatchUp } from '../../src/store/catch-up.ts'
 import { PageTransfer } from '../../src/store/page-transfer.ts'
 import type { PeerCall } from '../../src/store/peer-messages.ts'

@@ -905,7 +905,7 @@
     }
   }
 
-  // src/base/cache.ts
+  // src/base/collections/cache.ts
   function getOrCompute(cache, key, compute) {
     const cached = cache.get(key);
     if (cached !== void 0) return cached;
@@ -2223,7 +2223,7 @@
     return unit >= 55296 && unit < 56320 && next >= 56320 && next < 57344;
   }
 
-  // src/base/bytes.ts
+  // src/base/wire/bytes.ts
   var MAX_VARINT = Number.MAX_SAFE_INTEGER;
   var TWO_POW_MINUS_32 = 1 / 4294967296;
   var SLAB_BYTES = 32768;
@@ -2421,7 +2421,7 @@
     }
   };
 
-  // src/base/codec.ts
+  // src/base/wire/codec.ts
   var SHARED_WRITER_BYTES = 8192;
   var sharedWriter = new Writer(SHARED_WRITER_BYTES);
   var varint = {
@@ -2446,7 +2446,7 @@
     (value) => value
   );
 
-  // src/base/describe-value.ts
+  // src/base/text/describe-value.ts
   function describeValue(value) {
     switch (typeof value) {
       case "undefined":
@@ -2463,7 +2463,7 @@
     }
   }
 
-  // src/base/closest-name.ts
+  // src/base/text/closest-name.ts
   function findClosestName(input, names) {
     let best;
     let bestDistance = Math.floor(Math.max(input.length, 3) / 3) + 1;
@@ -2492,7 +2492,7 @@
     return previousRow[b.length] ?? 0;
   }
 
-  // src/base/former-settings.ts
+  // src/base/settings/former-settings.ts
   var FORMER_SETTINGS = new Map(
     Object.entries({
       ownData: "externalData",
@@ -2548,12 +2548,12 @@
     return present === null ? "no longer exists; remove it" : `was renamed to ${present}`;
   }
 
-  // src/base/shell-quote.ts
+  // src/base/text/shell-quote.ts
   function shellQuote(argument) {
     return /^[\w@%+=:,./-]+$/.test(argument) ? argument : `'${argument.replaceAll("'", "'\\''")}'`;
   }
 
-  // src/base/message.ts
+  // src/base/text/message.ts
   var StructuredMessage = class {
     parts;
     constructor(parts) {
@@ -2608,7 +2608,7 @@
     return /^~\/[\w./-]*$/.test(word) ? word : shellQuote(word);
   }
 
-  // src/base/quantity.ts
+  // src/base/text/quantity.ts
   var QUANTITY_PATTERN = /^(-?\d+(?:\.\d+)?) ?([a-z%/]*)$/i;
   var SIZE_UNIT_PATTERN = /^(?:([kmgtp])(i?))?b?(\/s)?$/i;
   var SIZE_PREFIXES = ["", "k", "m", "g", "t", "p"];
@@ -2652,7 +2652,7 @@
     return { dimension: perSecond === void 0 ? "size" : "rate", size };
   }
 
-  // src/base/settings.ts
+  // src/base/settings/settings.ts
   function resolveSettings(declarations, input) {
     const problems = Object.keys(input).filter((name) => !Object.hasOwn(declarations, name)).map((name) => unknownSettingProblem(declarations, name));
     const values = {};

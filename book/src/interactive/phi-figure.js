@@ -230,7 +230,7 @@
     }
   };
 
-  // src/base/describe-value.ts
+  // src/base/text/describe-value.ts
   function describeValue(value) {
     switch (typeof value) {
       case "undefined":
@@ -247,7 +247,7 @@
     }
   }
 
-  // src/base/closest-name.ts
+  // src/base/text/closest-name.ts
   function findClosestName(input, names) {
     let best;
     let bestDistance = Math.floor(Math.max(input.length, 3) / 3) + 1;
@@ -276,7 +276,7 @@
     return previousRow[b.length] ?? 0;
   }
 
-  // src/base/former-settings.ts
+  // src/base/settings/former-settings.ts
   var FORMER_SETTINGS = new Map(
     Object.entries({
       ownData: "externalData",
@@ -332,12 +332,12 @@
     return present === null ? "no longer exists; remove it" : `was renamed to ${present}`;
   }
 
-  // src/base/shell-quote.ts
+  // src/base/text/shell-quote.ts
   function shellQuote(argument) {
     return /^[\w@%+=:,./-]+$/.test(argument) ? argument : `'${argument.replaceAll("'", "'\\''")}'`;
   }
 
-  // src/base/message.ts
+  // src/base/text/message.ts
   var StructuredMessage = class {
     parts;
     constructor(parts) {
@@ -392,7 +392,7 @@
     return /^~\/[\w./-]*$/.test(word) ? word : shellQuote(word);
   }
 
-  // src/base/quantity.ts
+  // src/base/text/quantity.ts
   var QUANTITY_PATTERN = /^(-?\d+(?:\.\d+)?) ?([a-z%/]*)$/i;
   var SIZE_UNIT_PATTERN = /^(?:([kmgtp])(i?))?b?(\/s)?$/i;
   var SIZE_PREFIXES = ["", "k", "m", "g", "t", "p"];
@@ -436,7 +436,7 @@
     return { dimension: perSecond === void 0 ? "size" : "rate", size };
   }
 
-  // src/base/settings.ts
+  // src/base/settings/settings.ts
   function resolveSettings(declarations, input) {
     const problems = Object.keys(input).filter((name) => !Object.hasOwn(declarations, name)).map((name) => unknownSettingProblem(declarations, name));
     const values = {};
@@ -620,7 +620,7 @@ ${wrapLessonText(last)}
 ${formatTextTable(rows)}${end}`;
   }
 
-  // src/base/escape-text.ts
+  // src/base/text/escape-text.ts
   var INVISIBLE_CHARACTERS = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}]/gu;
   function escapeText(text) {
     return text.replace(INVISIBLE_CHARACTERS, (character) => {

@@ -1,9 +1,9 @@
 /** `murmur simulate cluster --since`: fetches the real pauses, replays them, and reports the downs. */
-import { escapeText } from '../../../src/base/escape-text.ts'
+import { escapeText } from '../../../src/base/text/escape-text.ts'
 import type { CommandContext } from '../../../src/cli/command-context.ts'
 import type { ClusterSurvey } from '../../../src/cli/queries/cluster-survey.ts'
 import { fetchHistory } from '../../../src/cli/queries/fetch-history.ts'
-import type { HistoryResponse } from '../../../src/client/history-schemas.ts'
+import type { HistoryResponse } from '../../../src/client/api/history-schemas.ts'
 import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.ts'
 import type { Sweep } from '../sweep/plan.ts'
 import type { RunGroup } from '../sweep/tally.ts'

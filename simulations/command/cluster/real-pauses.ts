@@ -1,10 +1,10 @@
 /** Takes from a cluster's history the pauses that `murmur simulate cluster --since` replays. */
 import type { Millis } from '../../../src/base/machine.ts'
-import { formatCount } from '../../../src/base/quantity.ts'
+import { formatCount } from '../../../src/base/text/quantity.ts'
 import { describeHistoryGaps, formatToSecond } from '../../../src/cli/layout/history-gaps.ts'
 import { formatNameList } from '../../../src/cli/layout/names.ts'
 import { formatElapsed } from '../../../src/cli/layout/time.ts'
-import type { HistoryResponse } from '../../../src/client/history-schemas.ts'
+import type { HistoryResponse } from '../../../src/client/api/history-schemas.ts'
 
 export interface RealPause {
   /** The index of its node among the surveyed members. */

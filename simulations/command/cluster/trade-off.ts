@@ -1,6 +1,6 @@
 /** The output of `murmur simulate cluster`: one row for each choice of settings, and how to apply it. */
-import { command, msg, renderMessage } from '../../../src/base/message.ts'
-import { flagName } from '../../../src/base/settings.ts'
+import { command, msg, renderMessage } from '../../../src/base/text/message.ts'
+import { flagName } from '../../../src/base/settings/settings.ts'
 import { createColours, type CommandContext } from '../../../src/cli/command-context.ts'
 import { isDetectorSetting } from '../../../src/cluster/detector-overrides.ts'
 import { DEFAULT_VARIANT } from '../../protocols/configurations.ts'

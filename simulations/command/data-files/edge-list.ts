@@ -1,6 +1,6 @@
 /** Reads a list of edges as networkx, SNAP, pandas, R and spreadsheets write it. It knows no scenario. */
 import { at } from '../../../src/base/assert.ts'
-import { getOrCompute } from '../../../src/base/cache.ts'
+import { getOrCompute } from '../../../src/base/collections/cache.ts'
 import type { Edge } from '../../engine/graph.ts'
 import { chooseReading, type EdgeFormat } from './edge-readings.ts'
 import { ACCEPTED_FORM, isId, readRows, toPattern } from './edge-rows.ts'

@@ -1,7 +1,7 @@
 /** Decides which node of a scenario each ID of a file of edges stands for. */
 import { at } from '../../../src/base/assert.ts'
-import { compareNatural } from '../../../src/base/natural-order.ts'
-import { formatCount } from '../../../src/base/quantity.ts'
+import { compareNatural } from '../../../src/base/text/natural-order.ts'
+import { formatCount } from '../../../src/base/text/quantity.ts'
 import { Graph, type Edge } from '../../engine/graph.ts'
 import { nodeName } from '../../scenarios/built-in/cluster.ts'
 import { MAX_LIGHT_NODES } from '../../scenarios/built-in/named.ts'

@@ -1,7 +1,7 @@
 /** Turns a table of measured times into the delays between datacenters. */
 import { at } from '../../../src/base/assert.ts'
-import { formatList } from '../../../src/base/format-list.ts'
-import { formatCount } from '../../../src/base/quantity.ts'
+import { formatList } from '../../../src/base/text/format-list.ts'
+import { formatCount } from '../../../src/base/text/quantity.ts'
 import type { LinkOverride } from '../../engine/links.ts'
 import type { PlannedNode } from '../../engine/scenario.ts'
 import { quantile, sortAscending } from '../../engine/statistics.ts'

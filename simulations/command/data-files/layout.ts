@@ -1,7 +1,7 @@
 /** Lays out the nodes of a scenario file, with the files of edges and of latencies that it names. */
 import { resolve } from 'node:path'
 import { at } from '../../../src/base/assert.ts'
-import { errorMessage } from '../../../src/base/error-details.ts'
+import { errorMessage } from '../../../src/base/text/error-details.ts'
 import type { PlannedNode, Scenario } from '../../engine/scenario.ts'
 import { createNodes } from '../../scenarios/built-in/cluster.ts'
 import type { FileProblem } from '../file-problems.ts'

@@ -1,6 +1,6 @@
 /** What the files that a scenario names have in common: lines, cells, and names in any script. */
 import { readFileSync, statSync } from 'node:fs'
-import { truncateText } from '../../../src/base/escape-text.ts'
+import { truncateText } from '../../../src/base/text/escape-text.ts'
 import { decodeTextFile } from '../../../src/client/text-encoding.ts'
 import { parseCsv } from '../../../src/features/kv/cli/rows/csv.ts'
 

@@ -1,7 +1,7 @@
 /** Finds the names and the cells of a square table of times, however it was saved. */
 import { at } from '../../../src/base/assert.ts'
-import { formatList } from '../../../src/base/format-list.ts'
-import { formatCount } from '../../../src/base/quantity.ts'
+import { formatList } from '../../../src/base/text/format-list.ts'
+import { formatCount } from '../../../src/base/text/quantity.ts'
 import { readLines, refuseLine, SEPARATORS, splitCells, toName } from './lines.ts'
 import type { Line, Separator } from './lines.ts'
 

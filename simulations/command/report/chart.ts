@@ -4,7 +4,7 @@
  */
 import * as Plot from '@observablehq/plot'
 import { parseHTML } from 'linkedom'
-import { escapeText } from '../../../src/base/escape-text.ts'
+import { escapeText } from '../../../src/base/text/escape-text.ts'
 import { escapeXml } from '../../../src/features/common/core/markup/svg.ts'
 import { wrapWithUnits } from '../text-layout.ts'
 import { drawMarkers } from './curve-styles.ts'

@@ -1,6 +1,6 @@
 /** Gives a chart the labels, ranges and scales that the user has chosen for `--figure`. */
 import * as Plot from '@observablehq/plot'
-import { formatCount } from '../../../src/base/quantity.ts'
+import { formatCount } from '../../../src/base/text/quantity.ts'
 import { usageError } from '../../../src/cli/failure.ts'
 import type { AxisRange, AxisScale, FigureOptions } from '../options.ts'
 import { createDocument } from './chart.ts'

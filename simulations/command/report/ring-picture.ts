@@ -3,9 +3,9 @@
  * elements, so that the replay can store an element once for all the frames that have it.
  */
 import { at } from '../../../src/base/assert.ts'
-import { formatList } from '../../../src/base/format-list.ts'
+import { formatList } from '../../../src/base/text/format-list.ts'
 import type { Millis } from '../../../src/base/machine.ts'
-import { formatCount, formatSeconds } from '../../../src/base/quantity.ts'
+import { formatCount, formatSeconds } from '../../../src/base/text/quantity.ts'
 import {
   svgElement,
   svgRect,

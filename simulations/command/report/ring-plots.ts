@@ -1,6 +1,6 @@
 /** Plots the course of a ring change, and how even the ring is before and after it. */
 import * as Plot from '@observablehq/plot'
-import { compareNatural } from '../../../src/base/natural-order.ts'
+import { compareNatural } from '../../../src/base/text/natural-order.ts'
 import { REBALANCE_STEPS } from '../../../src/features/common/core/rebalance-steps.ts'
 import { chooseTimeUnit } from '../../scenarios/measures/labels.ts'
 import { isFinalMember, type RingRecording } from '../../scenarios/measures/ring-recorder.ts'

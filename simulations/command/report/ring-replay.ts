@@ -2,7 +2,7 @@
  * The replay that opens the report of a ring change. All its frames are drawn in advance, and the
  * page's script only shows and hides elements. Without a script, the page shows the last frame.
  */
-import { getOrCompute } from '../../../src/base/cache.ts'
+import { getOrCompute } from '../../../src/base/collections/cache.ts'
 import { escapeXml } from '../../../src/features/common/core/markup/svg.ts'
 import type { Scenario } from '../../engine/scenario.ts'
 import type { RingRecording } from '../../scenarios/measures/ring-recorder.ts'

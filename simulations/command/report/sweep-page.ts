@@ -2,7 +2,7 @@
  * The HTML report of a sweep: the distributions as plots and tables, and the command that
  * reproduces the sweep.
  */
-import { formatCount } from '../../../src/base/quantity.ts'
+import { formatCount } from '../../../src/base/text/quantity.ts'
 import { renderCard } from '../../../src/features/common/core/markup/html.ts'
 import { escapeXml } from '../../../src/features/common/core/markup/svg.ts'
 import { DEFAULT_VARIANT } from '../../protocols/configurations.ts'

@@ -1,5 +1,5 @@
 /** Expands the option and setting values of a sweep into their Cartesian product. */
-import type { SettingDeclarations } from '../../../src/base/settings.ts'
+import type { SettingDeclarations } from '../../../src/base/settings/settings.ts'
 import { usageError } from '../../../src/cli/failure.ts'
 import type { SimulateOptions } from '../options.ts'
 import { findMeasure } from '../measure-option.ts'

@@ -7,7 +7,7 @@
 import { existsSync } from 'node:fs'
 import { access, constants, mkdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { formatList } from '../../../src/base/format-list.ts'
+import { formatList } from '../../../src/base/text/format-list.ts'
 import { CommandFailure } from '../../../src/cli/failure.ts'
 import { writeFileAtomically } from '../../../src/cli/text-files.ts'
 import { withFileLock } from '../../../src/features/common/cli/file-lock.ts'

@@ -1,5 +1,5 @@
 /** Says which protocol leads for which values of a sweep, as far as the confidence intervals allow. */
-import { formatList } from '../../../src/base/format-list.ts'
+import { formatList } from '../../../src/base/text/format-list.ts'
 import { capitalize } from '../conclusion.ts'
 import { formatParameter } from '../parameters.ts'
 import { describeResult, getGroupMeasure, hasMissedNodes, type RunGroup } from './tally.ts'

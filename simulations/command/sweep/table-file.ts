@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto'
 import { lstat, open, realpath, rename, stat, type FileHandle } from 'node:fs/promises'
 import { constants } from 'node:os'
-import { errorCodes } from '../../../src/base/error-details.ts'
+import { errorCodes } from '../../../src/base/text/error-details.ts'
 
 export class TableFile {
   private readonly path: string

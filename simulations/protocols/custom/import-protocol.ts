@@ -1,5 +1,5 @@
 /** Imports a custom protocol from a module. */
-import { errorCodes, errorMessage } from '../../../src/base/error-details.ts'
+import { errorCodes, errorMessage } from '../../../src/base/text/error-details.ts'
 import type { SimulatedProtocol } from '../../../src/base/simulated-protocol.ts'
 
 const IMPORT_REMEDY =

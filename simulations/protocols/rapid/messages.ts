@@ -1,5 +1,5 @@
 /** The messages of the Rapid protocol. */
-import { list, struct, u32, union, varint, type Infer } from '../../../src/base/codec.ts'
+import { list, struct, u32, union, varint, type Infer } from '../../../src/base/wire/codec.ts'
 import { MAX_LIST_ITEMS, shortText } from '../built-in.ts'
 
 /** A process has a new `id` each time that it joins. */

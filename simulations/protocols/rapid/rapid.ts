@@ -17,7 +17,7 @@ import type {
   SettingDeclarations,
   SettingProblem,
   SettingValues,
-} from '../../../src/base/settings.ts'
+} from '../../../src/base/settings/settings.ts'
 import type {
   SimulatedEffect,
   SimulatedMachine,

@@ -4,7 +4,7 @@ import {
   resolveSettings,
   type SettingDeclarations,
   type SettingProblem,
-} from '../../../src/base/settings.ts'
+} from '../../../src/base/settings/settings.ts'
 import { MAX_UNSKIPPED_MS, type Scenario } from '../../engine/scenario.ts'
 import { convertUnits, formatQuantity } from '../../engine/units.ts'
 

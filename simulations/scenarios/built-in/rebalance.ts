@@ -8,7 +8,7 @@ import type {
   SettingDeclarations,
   SettingProblem,
   SettingValues,
-} from '../../../src/base/settings.ts'
+} from '../../../src/base/settings/settings.ts'
 import { streamThroughput } from '../../../src/cluster/stream-throughput.ts'
 import type { FaultStep } from '../../engine/fault.ts'
 import type { Scenario } from '../../engine/scenario.ts'

@@ -2,7 +2,7 @@
  * What each measure of a run means. Tables, conclusions, figures and data files derive from these
  * declarations. The names are fields of the JSON and CSV output, so they must not change.
  */
-import { escapeText } from '../../../src/base/escape-text.ts'
+import { escapeText } from '../../../src/base/text/escape-text.ts'
 import { OWN_PREFIX, type OwnMeasures } from '../../protocols/custom/own-measures.ts'
 import type { UpdateKind } from './propagation.ts'
 

@@ -1,5 +1,5 @@
 /** Prints the values of measures. */
-import { formatSeconds } from '../../../src/base/quantity.ts'
+import { formatSeconds } from '../../../src/base/text/quantity.ts'
 import { getMeasure, type MeasureName, type MeasureUnit } from './declarations.ts'
 import type { Summary } from './summary.ts'
 

@@ -1,5 +1,5 @@
 /** Selects the model that describes how an update spreads in a run, if there is one. */
-import { resolveSettings } from '../../../src/base/settings.ts'
+import { resolveSettings } from '../../../src/base/settings/settings.ts'
 import type { CustomProtocolSource } from '../../protocols/configurations.ts'
 import { typicalDelay } from '../../engine/delay.ts'
 import { FAULT_FREE_LINK, type Link, type LinkOverride } from '../../engine/links.ts'

@@ -5,7 +5,7 @@
 import { createLog } from '../../../src/agent/events/log.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
 import type { Millis } from '../../../src/base/machine.ts'
-import { withDefaults } from '../../../src/base/settings.ts'
+import { withDefaults } from '../../../src/base/settings/settings.ts'
 import { ringSettings } from '../../../src/cluster/ring-settings.ts'
 import type { VirtualHost } from '../../engine/host.ts'
 import { skipIdleTime } from '../../engine/idle-time.ts'

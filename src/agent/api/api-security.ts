@@ -1,7 +1,7 @@
 /** The API's authentication and TLS, which the security feature implements. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Server } from 'node:https'
-import type { AccessRole } from '../../client/route-declaration.ts'
+import type { AccessRole } from '../../client/api/route-declaration.ts'
 import type { FindingReporter } from '../health/local-findings.ts'
 import type { HttpResponse } from './http-response.ts'
 

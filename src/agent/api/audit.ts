@@ -2,7 +2,7 @@
  * What the agent's API and the Consul-compatible API both do with a request that changes state:
  * they keep tokens out of that state, and record who asked.
  */
-import { containsToken, redactSecrets, stripPrivateFields } from '../../base/secrets.ts'
+import { containsToken, redactSecrets, stripPrivateFields } from '../../base/text/secrets.ts'
 import { errorResponse } from './error-response.ts'
 import type { HttpResponse } from './http-response.ts'
 import { decodePathSegment } from './request-validation.ts'

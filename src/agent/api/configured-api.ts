@@ -1,5 +1,5 @@
 /** Chooses the API's address from the settings, and opens the API there. */
-import { msg, setting } from '../../base/message.ts'
+import { msg, setting } from '../../base/text/message.ts'
 import { isExplicitlySet } from '../configuration/origins.ts'
 import { coreAgentSettings, parseApiAddress } from '../configuration/settings.ts'
 import type { ApiListenAddress } from '../configuration/settings.ts'

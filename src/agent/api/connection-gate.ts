@@ -5,7 +5,7 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import { InFlightMap } from '../../base/in-flight-map.ts'
+import { InFlightMap } from '../../base/collections/in-flight-map.ts'
 import { ConnectionLimiter } from '../net/connection-limiter.ts'
 import { maxHeaderSize, type WebServer } from './web-server.ts'
 import { createErrorBody, type ErrorBody } from './error-response.ts'

@@ -2,17 +2,17 @@
  * The API's error format: `{ error: { code, message, next } }`, with a stable code and a suggested
  * next step. Messages may quote the rejected input, so they are redacted and truncated.
  */
-import { manualStep, formatSteps, toApiStep, type AdvisedStep } from '../../base/advice.ts'
+import { manualStep, formatSteps, toApiStep, type AdvisedStep } from '../../base/text/advice.ts'
 import {
   command,
   msg,
   StructuredMessage,
   type MessageText,
   type MessagePart,
-} from '../../base/message.ts'
-import { redactSecrets } from '../../base/secrets.ts'
+} from '../../base/text/message.ts'
+import { redactSecrets } from '../../base/text/secrets.ts'
 import { HttpResponse } from './http-response.ts'
-import { toSentence } from '../../base/sentence.ts'
+import { toSentence } from '../../base/text/sentence.ts'
 import {
   refuseWithoutRing,
   type OperatorRefusal,

@@ -9,8 +9,8 @@ import {
   type RouteDeclaration,
   type MediaBody,
   type Schema,
-} from '../../client/route-declaration.ts'
-import { namedSchemas, routes } from '../../client/routes.ts'
+} from '../../client/api/route-declaration.ts'
+import { namedSchemas, routes } from '../../client/api/routes.ts'
 import { makeExplicit } from './explicit-schema.ts'
 
 type Body = Schema | MediaBody

@@ -4,15 +4,15 @@
  *
  * Each function returns undefined if there is nothing to withhold. The user is then not looked up.
  */
-import { command, msg } from '../../base/message.ts'
+import { command, msg } from '../../base/text/message.ts'
 import {
   FINDINGS_METADATA_KEY,
   REQUESTS_METADATA_KEY,
   UNHEALTHY_SERVICES_METADATA_KEY,
 } from '../../base/metadata-keys.ts'
-import type { DeepReadonly } from '../../client/response-types.ts'
-import type { RouteResponse } from '../../client/route-types.ts'
-import type { Route } from '../../client/routes.ts'
+import type { DeepReadonly } from '../../client/api/response-types.ts'
+import type { RouteResponse } from '../../client/api/route-types.ts'
+import type { Route } from '../../client/api/routes.ts'
 import { decodeChangeRequests } from '../../cluster/change-request.ts'
 import { isCustomSetting } from '../../cluster/cluster-settings.ts'
 import { hasCheckOutput, isCheckOutput, WITHHELD } from '../../reports/check-output.ts'

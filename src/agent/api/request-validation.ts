@@ -4,10 +4,10 @@
  * Other read-only routes ignore unknown input.
  */
 import type { IncomingMessage } from 'node:http'
-import { toSentence } from '../../base/sentence.ts'
-import { findClosestName } from '../../base/closest-name.ts'
-import type { RouteDeclaration } from '../../client/route-declaration.ts'
-import { CLUSTER_ID_HEADER, HOST_ID_HEADER } from '../../client/identity-headers.ts'
+import { toSentence } from '../../base/text/sentence.ts'
+import { findClosestName } from '../../base/text/closest-name.ts'
+import type { RouteDeclaration } from '../../client/api/route-declaration.ts'
+import { CLUSTER_ID_HEADER, HOST_ID_HEADER } from '../../client/api/identity-headers.ts'
 import type { HttpResponse } from './http-response.ts'
 import { errorResponse } from './error-response.ts'
 import type { ApiSources } from './sources.ts'
@@ -110,7 +110,7 @@ function badRequest(what: string, next: string): HttpResponse {
 
 /**
  * Returns an error response if the request's headers name another agent or cluster. See
- * `src/client/identity-headers.ts`.
+ * `src/client/api/identity-headers.ts`.
  */
 export function rejectMisdirectedRequest(
   { [HOST_ID_HEADER]: host, [CLUSTER_ID_HEADER]: cluster }: IncomingMessage['headers'],

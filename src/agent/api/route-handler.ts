@@ -3,10 +3,10 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type * as v from 'valibot'
-import type { DeepReadonly } from '../../client/response-types.ts'
-import type { PathParams, RouteResponse } from '../../client/route-types.ts'
-import type { Schema } from '../../client/route-declaration.ts'
-import type { Route, Routes } from '../../client/routes.ts'
+import type { DeepReadonly } from '../../client/api/response-types.ts'
+import type { PathParams, RouteResponse } from '../../client/api/route-types.ts'
+import type { Schema } from '../../client/api/route-declaration.ts'
+import type { Route, Routes } from '../../client/api/routes.ts'
 import type { HttpResponse } from './http-response.ts'
 
 type Query<R extends Route> = Routes[R] extends { readonly query: infer Q } ? keyof Q : never

@@ -1,6 +1,6 @@
 /** Finds the declared route of a method and path. */
-import type { RouteDeclaration } from '../../client/route-declaration.ts'
-import { routes, type Route } from '../../client/routes.ts'
+import type { RouteDeclaration } from '../../client/api/route-declaration.ts'
+import { routes, type Route } from '../../client/api/routes.ts'
 import { decodePathSegment } from './request-validation.ts'
 
 interface RouteMatch {

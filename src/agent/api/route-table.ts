@@ -1,5 +1,5 @@
 /** Finds the handler of a route, among those of the kernel and of the features. */
-import type { Route } from '../../client/routes.ts'
+import type { Route } from '../../client/api/routes.ts'
 import type { AgentSources, Feature, RouteSet } from '../feature.ts'
 import type { AccessRules } from './api-security.ts'
 import { createKernelRoutes } from './handlers.ts'

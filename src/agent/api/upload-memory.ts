@@ -8,7 +8,7 @@
  */
 import type { Readable } from 'node:stream'
 import type { Millis } from '../../base/machine.ts'
-import { ByteSemaphore } from '../../base/byte-semaphore.ts'
+import { ByteSemaphore } from '../../base/collections/byte-semaphore.ts'
 import { startTimer } from '../system/clock.ts'
 
 /**

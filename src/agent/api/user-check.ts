@@ -4,8 +4,8 @@
  * more, or a response that holds a private text (`private-texts.ts`), causes a lookup.
  */
 import type { Socket } from 'node:net'
-import { msg, setting } from '../../base/message.ts'
-import type { AccessRole } from '../../client/route-declaration.ts'
+import { msg, setting } from '../../base/text/message.ts'
+import type { AccessRole } from '../../client/api/route-declaration.ts'
 import type { Configuration } from '../configuration/configuration.ts'
 import { logMessage, type Log } from '../events/log.ts'
 import { findLookupObstacle, findPeerUser } from '../net/peer-user.ts'

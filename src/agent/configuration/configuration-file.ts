@@ -3,8 +3,8 @@
  * settings keep their literal spelling: rack 1.10 is not rack 1.1, although the parser reads both
  * as the same number.
  */
-import { errorCodes, errorMessage } from '../../base/error-details.ts'
-import { tryParseJson } from '../../base/json.ts'
+import { errorCodes, errorMessage } from '../../base/text/error-details.ts'
+import { tryParseJson } from '../../base/wire/json.ts'
 import { agentSettings } from './settings.ts'
 import { readFilePrefix, describePastedText, decodeTextFile } from '../../client/text-encoding.ts'
 

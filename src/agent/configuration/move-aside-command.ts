@@ -4,7 +4,7 @@
  */
 import { existsSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { shellQuote } from '../../base/shell-quote.ts'
+import { shellQuote } from '../../base/text/shell-quote.ts'
 
 /** Name prefix of the subdirectory that receives the old contents of a mounted data directory. */
 export const BACKUP_DIR_PREFIX = 'away'

@@ -2,14 +2,14 @@
  * Tracks where each setting came from, so that messages can name what the user has to change: a
  * flag, a variable, a key in the configuration file, or an option passed by the application.
  */
-import { manualStep } from '../../base/advice.ts'
+import { manualStep } from '../../base/text/advice.ts'
 import {
   StructuredMessage,
   renderMessage,
   type MessageStyle,
   type MessageText,
-} from '../../base/message.ts'
-import { shellQuote } from '../../base/shell-quote.ts'
+} from '../../base/text/message.ts'
+import { shellQuote } from '../../base/text/shell-quote.ts'
 import { OperatorError } from '../failure.ts'
 
 /** A flag of `murmur agent`, an application's option, an environment variable or a file. */

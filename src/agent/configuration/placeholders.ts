@@ -4,7 +4,7 @@
  */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { msg, setting } from '../../base/message.ts'
+import { msg, setting } from '../../base/text/message.ts'
 import { OperatorError } from '../failure.ts'
 import type { Configuration } from './configuration.ts'
 import { getVariableName } from './environment.ts'

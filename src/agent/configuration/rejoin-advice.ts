@@ -7,9 +7,9 @@ import {
   JOIN_TOKEN_HINT,
   SAFE_STOP_CLAUSE,
   type AdvisedStep,
-} from '../../base/advice.ts'
+} from '../../base/text/advice.ts'
 import type { Address } from '../../base/machine.ts'
-import { joinMessages, msg, setting } from '../../base/message.ts'
+import { joinMessages, msg, setting } from '../../base/text/message.ts'
 import { getLastKnownAddress, type AddressLookup } from '../../cluster/record/member-address.ts'
 import { findRingMember, type RingRecord } from '../../cluster/record/record.ts'
 import { getCommandLineName } from '../../cluster/recovery-advice.ts'

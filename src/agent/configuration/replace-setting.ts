@@ -1,6 +1,6 @@
 /** Checks at startup whether `--replace` can take effect, given the state in the data directory. */
-import { manualStep, type AdvisedStep } from '../../base/advice.ts'
-import { msg, setting, type MessageText } from '../../base/message.ts'
+import { manualStep, type AdvisedStep } from '../../base/text/advice.ts'
+import { msg, setting, type MessageText } from '../../base/text/message.ts'
 import type { RestoredRing } from '../../cluster/changes/wire/durable-ring.ts'
 import { lookUpInStoredTable, type StoredMemberTable } from '../../cluster/record/member-address.ts'
 import { findRingMember, type RecordMember, type RingRecord } from '../../cluster/record/record.ts'

@@ -4,7 +4,7 @@
  */
 import { hostname } from 'node:os'
 import * as v from 'valibot'
-import { command, joinMessages, msg, setting, type MessageText } from '../../base/message.ts'
+import { command, joinMessages, msg, setting, type MessageText } from '../../base/text/message.ts'
 import type { RestoredRing } from '../../cluster/changes/wire/durable-ring.ts'
 import {
   getLastKnownAddress,

@@ -4,7 +4,7 @@
  */
 import * as v from 'valibot'
 import { joinAddress } from '../../base/address.ts'
-import { dictionary } from '../../client/common-schemas.ts'
+import { dictionary } from '../../client/api/common-schemas.ts'
 import { formatOption } from './service-syntax.ts'
 
 const scalar = v.pipe(

@@ -5,9 +5,9 @@
 import { existsSync } from 'node:fs'
 import * as v from 'valibot'
 import { joinAddress } from '../../base/address.ts'
-import { requestSchemas, type ServiceDefinition } from '../../client/request-schemas.ts'
+import { requestSchemas, type ServiceDefinition } from '../../client/api/request-schemas.ts'
 import { scanOptions } from './service-syntax.ts'
-import { convertDuration, hintAtTimeUnits } from '../../base/quantity.ts'
+import { convertDuration, hintAtTimeUnits } from '../../base/text/quantity.ts'
 
 /**
  * A service and its health check. Only the agent's settings may specify a `command`, never an API

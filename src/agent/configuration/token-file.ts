@@ -1,8 +1,8 @@
 /** Finds a join token in a file that all users of the host can read. */
 import { realpathSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import { msg, remoteCommand } from '../../base/message.ts'
-import { shellQuote } from '../../base/shell-quote.ts'
+import { msg, remoteCommand } from '../../base/text/message.ts'
+import { shellQuote } from '../../base/text/shell-quote.ts'
 import type { Configuration } from './configuration.ts'
 import { OperatorError } from '../failure.ts'
 import { isJoinToken } from '../keys/join-token.ts'

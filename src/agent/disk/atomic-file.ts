@@ -1,8 +1,8 @@
 /** Helpers for small files that are replaced atomically, so that they are never half written. */
 import { open, readFile, rename } from 'node:fs/promises'
 import * as v from 'valibot'
-import { errorCodes } from '../../base/error-details.ts'
-import { tryParseJson } from '../../base/json.ts'
+import { errorCodes } from '../../base/text/error-details.ts'
+import { tryParseJson } from '../../base/wire/json.ts'
 import { PRIVATE_FILE_MODE } from './private-files.ts'
 
 // ANCHOR: replace

@@ -7,8 +7,8 @@ import { existsSync } from 'node:fs'
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { userInfo } from 'node:os'
 import { join, resolve } from 'node:path'
-import { command, msg, setting, type MessageText } from '../../base/message.ts'
-import { formatStep } from '../../base/advice.ts'
+import { command, msg, setting, type MessageText } from '../../base/text/message.ts'
+import { formatStep } from '../../base/text/advice.ts'
 import { StorageError, type StorageErrorCode } from '../../base/storage.ts'
 import {
   NO_RING_OR_LOCKS,
@@ -23,7 +23,7 @@ import {
   restoreGossipState,
   type RestoredGossipState,
 } from '../../gossip/table/persisted-state.ts'
-import { errorCodes, errorMessage } from '../../base/error-details.ts'
+import { errorCodes, errorMessage } from '../../base/text/error-details.ts'
 import { getManagedKeyringPath } from '../configuration/managed-keyring.ts'
 import { adviseFreshStart } from '../configuration/rejoin-advice.ts'
 import type { Configuration } from '../configuration/configuration.ts'

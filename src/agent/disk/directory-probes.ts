@@ -1,7 +1,7 @@
 /** Looks at a data directory that may be another agent's, or another user's. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { errorCodes } from '../../base/error-details.ts'
+import { errorCodes } from '../../base/text/error-details.ts'
 import { openDataDirectory } from './data-directory.ts'
 import { loadLevel } from './leveldb/level-binding.ts'
 import { lockDatabase } from './leveldb/level-lock.ts'

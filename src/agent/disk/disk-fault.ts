@@ -5,7 +5,7 @@
  */
 import { accessSync, constants, existsSync, statfsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import { errorCodes, errorMessage } from '../../base/error-details.ts'
+import { errorCodes, errorMessage } from '../../base/text/error-details.ts'
 
 export type DiskFault = 'no-inodes' | 'no-space' | 'read-only' | 'open-file-limit'
 

@@ -3,7 +3,7 @@
  * their quotes included. If the data directory or the ring stores such a name, the node keeps it,
  * because other nodes know no other. A warning shows the operator how to write it.
  */
-import type { MessageText } from '../../base/message.ts'
+import type { MessageText } from '../../base/text/message.ts'
 import { findRingMember } from '../../cluster/record/record.ts'
 import type { Configuration } from '../configuration/configuration.ts'
 import {

@@ -4,7 +4,7 @@
  */
 import { chmod, lstat, readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { errorCodes, errorMessage } from '../../base/error-details.ts'
+import { errorCodes, errorMessage } from '../../base/text/error-details.ts'
 
 export const PRIVATE_DIRECTORY_MODE = 0o700
 export const PRIVATE_FILE_MODE = 0o600

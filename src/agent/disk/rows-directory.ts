@@ -2,9 +2,9 @@
  * Locates the rows in a data directory and checks that they are still there. A node that has lost
  * its rows, or was started without `--kv`, must not serve their ranges.
  */
-import { createAdvice, type AdvisedStep } from '../../base/advice.ts'
-import { errorCodes, errorMessage } from '../../base/error-details.ts'
-import { msg, setting } from '../../base/message.ts'
+import { createAdvice, type AdvisedStep } from '../../base/text/advice.ts'
+import { errorCodes, errorMessage } from '../../base/text/error-details.ts'
+import { msg, setting } from '../../base/text/message.ts'
 import { existsSync, readdirSync } from 'node:fs'
 import { lstat, readFile } from 'node:fs/promises'
 import { join } from 'node:path'

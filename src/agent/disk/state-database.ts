@@ -10,7 +10,7 @@ import { createCorruptStoreError } from './leveldb/level-errors.ts'
 import { LevelFile, type LevelOptions } from './leveldb/level-file.ts'
 import { readSpan } from './leveldb/span-reader.ts'
 import type { Database, StateEntry } from './state-store.ts'
-import { Reader, Writer } from '../../base/bytes.ts'
+import { Reader, Writer } from '../../base/wire/bytes.ts'
 import { ALL_KEYS, StorageError } from '../../base/storage.ts'
 
 /** Small buffers suffice, because the whole state is a few kilobytes. */

@@ -1,7 +1,7 @@
 /** Keeps root out of another user's node. */
 import { rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { createAdvice } from '../../base/advice.ts'
+import { createAdvice } from '../../base/text/advice.ts'
 import { OperatorError } from '../failure.ts'
 
 /**

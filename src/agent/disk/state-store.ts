@@ -4,7 +4,7 @@
  * reported by ticket, in order, so protocol code never blocks on the disk.
  */
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
-import { countItemsThatFit } from '../../base/batch-size.ts'
+import { countItemsThatFit } from '../../base/wire/batch-size.ts'
 import type { Ticket } from '../../base/machine.ts'
 
 /** The destination of the batches. It must accept further writes after a failed one. */

@@ -1,5 +1,5 @@
 /** Checks that the settings for storing rows agree with each other and with the data directory. */
-import { msg, setting } from '../../base/message.ts'
+import { msg, setting } from '../../base/text/message.ts'
 import type { Configuration } from '../configuration/configuration.ts'
 import { adviseFreshStart, type PreviousMembership } from '../configuration/rejoin-advice.ts'
 import { OperatorError } from '../failure.ts'

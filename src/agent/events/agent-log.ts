@@ -6,7 +6,7 @@
 import { createRequire } from 'node:module'
 import { Writable } from 'node:stream'
 import type Winston from 'winston'
-import { escapeText } from '../../base/escape-text.ts'
+import { escapeText } from '../../base/text/escape-text.ts'
 import { createFinding, describeFinding } from '../../reports/finding.ts'
 import type { LogFileProblem } from '../../reports/findings/node-findings.ts'
 import { getModuleUrl } from '../system/module-url.ts'
@@ -21,7 +21,7 @@ import {
 } from './log.ts'
 import { createFileOutput, type LogFile } from './log-file.ts'
 import type { LogLevel } from './event-types.ts'
-import { checkOptions } from '../../base/option-names.ts'
+import { checkOptions } from '../../base/settings/option-names.ts'
 
 /** The format, level and destinations of a log. */
 export interface LogOptions {

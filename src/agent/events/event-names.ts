@@ -1,6 +1,6 @@
 /** Event names, for shell completion and spelling suggestions. */
 import { EVENT_DEFINITIONS } from './events.ts'
-import { findClosestName } from '../../base/closest-name.ts'
+import { findClosestName } from '../../base/text/closest-name.ts'
 
 /** The events of this version. A newer agent may have more, so an unknown name is not an error. */
 export const EVENT_NAMES: readonly string[] = Object.keys(EVENT_DEFINITIONS)

@@ -3,7 +3,7 @@
  * streams and applications. Event names and detail fields are public and never change.
  * event-descriptions.ts says what each event means.
  */
-import { formatRejection, toApiStep, type AdvisedRejection } from '../../base/advice.ts'
+import { formatRejection, toApiStep, type AdvisedRejection } from '../../base/text/advice.ts'
 import type { LockEvent } from '../../locks/lock-event.ts'
 import type { NodeEvent } from '../../node/node.ts'
 import { mergeIntoArcs, type ObsoleteRange } from '../../cluster/ring-event.ts'

@@ -9,7 +9,7 @@
 // oxlint-disable murmur/scoped -- the log outlives the agent and its scopes
 import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs'
 import { setImmediate as yieldToEventLoop, setTimeout as sleep } from 'node:timers/promises'
-import { countItemsThatFit } from '../../base/batch-size.ts'
+import { countItemsThatFit } from '../../base/wire/batch-size.ts'
 import type { Millis } from '../../base/machine.ts'
 import { monotonic } from '../system/clock.ts'
 

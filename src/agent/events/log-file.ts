@@ -18,8 +18,8 @@ import {
   writeSync,
   type Stats,
 } from 'node:fs'
-import { msg, setting } from '../../base/message.ts'
-import { errorCodes, errorMessage } from '../../base/error-details.ts'
+import { msg, setting } from '../../base/text/message.ts'
+import { errorCodes, errorMessage } from '../../base/text/error-details.ts'
 import type { LogFileProblem } from '../../reports/findings/node-findings.ts'
 import { OperatorError } from '../failure.ts'
 import { wallTime } from '../system/clock.ts'

@@ -2,7 +2,7 @@
  * Diagnoses why agents cannot reach each other: a wrong advertised address, a firewall that passes
  * TCP but not UDP, or a loopback bind address with remote seeds.
  */
-import { BoundedMap } from '../../base/bounded-map.ts'
+import { BoundedMap } from '../../base/collections/bounded-map.ts'
 import { findAddressConflicts } from '../../reports/address-conflicts.ts'
 import {
   createFinding,

@@ -5,7 +5,7 @@
  */
 import { createFinding } from '../../reports/finding.ts'
 import type { Millis } from '../../base/machine.ts'
-import { errorMessage } from '../../base/error-details.ts'
+import { errorMessage } from '../../base/text/error-details.ts'
 import type { ListeningAddress } from '../net/listening-address.ts'
 import type { FindingReporter } from './local-findings.ts'
 import type { Scope } from '../system/scope.ts'

@@ -3,7 +3,7 @@
  * first time that an application needs one of them, the agent logs what it is waiting for.
  */
 import type { Millis } from '../../base/machine.ts'
-import { joinMessages, msg, setting, type MessageText } from '../../base/message.ts'
+import { joinMessages, msg, setting, type MessageText } from '../../base/text/message.ts'
 import { describeFinding, type Finding } from '../../reports/finding.ts'
 import type { Scope } from '../system/scope.ts'
 

@@ -4,7 +4,7 @@
  */
 import { isLoopback, splitAddress } from '../../base/address.ts'
 import type { Address } from '../../base/machine.ts'
-import { msg, setting } from '../../base/message.ts'
+import { msg, setting } from '../../base/text/message.ts'
 import type { Configuration } from '../configuration/configuration.ts'
 import { OperatorError } from '../failure.ts'
 

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Address } from '../../base/machine.ts'
-import { command, msg, setting } from '../../base/message.ts'
+import { command, msg, setting } from '../../base/text/message.ts'
 import type { Configuration } from '../configuration/configuration.ts'
 import { isExplicitlySet } from '../configuration/origins.ts'
 import { isLocked } from '../disk/directory-probes.ts'

@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { connect, createServer, type Server } from 'node:net'
-import { errorCodes } from '../../base/error-details.ts'
+import { errorCodes } from '../../base/text/error-details.ts'
 import type { Address } from '../../base/machine.ts'
 
 /** The previous release pads the name to this length, and must find this build's marks. */

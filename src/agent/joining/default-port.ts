@@ -1,6 +1,6 @@
 /** Without a home, instances may not see each other's registrations, but the first has the default port. */
 import type { Address } from '../../base/machine.ts'
-import { msg, setting, type MessageText } from '../../base/message.ts'
+import { msg, setting, type MessageText } from '../../base/text/message.ts'
 import type { Configuration } from '../configuration/configuration.ts'
 import type { TransportEncryption } from '../feature.ts'
 import { identifyNodeAt } from '../net/identity-check.ts'

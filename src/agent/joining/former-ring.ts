@@ -4,10 +4,10 @@
  */
 import { readdir } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
-import { describeSteps } from '../../base/advice.ts'
+import { describeSteps } from '../../base/text/advice.ts'
 import type { Address, Millis } from '../../base/machine.ts'
-import { command, msg, remoteCommand, setting } from '../../base/message.ts'
-import { shellQuote } from '../../base/shell-quote.ts'
+import { command, msg, remoteCommand, setting } from '../../base/text/message.ts'
+import { shellQuote } from '../../base/text/shell-quote.ts'
 import { MAX_DATAGRAM_BYTES } from '../../gossip/dissemination/message-sender.ts'
 import { ClusterIdentity } from '../../gossip/wire/cluster-identity.ts'
 import { decodeGossipMessage } from '../../gossip/wire/codec.ts'

@@ -1,6 +1,6 @@
 /** No agent runs without a key, unless `encryption` is `off`. These checks enforce that at a start. */
 import type { Address } from '../../base/machine.ts'
-import { command, msg, remoteCommand, setting } from '../../base/message.ts'
+import { command, msg, remoteCommand, setting } from '../../base/text/message.ts'
 import type { Configuration } from '../configuration/configuration.ts'
 import { getManagedKeyringPath } from '../configuration/managed-keyring.ts'
 import { hasStoredRing, type NodeManifest } from '../disk/node-manifest.ts'

@@ -3,7 +3,7 @@
  * words them. No guess tells a worker from a staging copy, so the way out is the user's choice.
  */
 import type { Address } from '../../base/machine.ts'
-import { msg, setting, type MessageText } from '../../base/message.ts'
+import { msg, setting, type MessageText } from '../../base/text/message.ts'
 import {
   areInOnePlace,
   declareOneApplication,

@@ -1,6 +1,6 @@
 /** An observation that may keep an agent from bootstrapping a ring, and the error if it refuses a start. */
-import { createAdvice, type AdvisedStep } from '../../base/advice.ts'
-import { msg, type MessageText } from '../../base/message.ts'
+import { createAdvice, type AdvisedStep } from '../../base/text/advice.ts'
+import { msg, type MessageText } from '../../base/text/message.ts'
 import {
   judgeBootstrap,
   type BootstrapVerdict,

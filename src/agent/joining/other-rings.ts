@@ -11,7 +11,7 @@
 // oxlint-disable-next-line murmur/scoped -- awaited by startup
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Millis } from '../../base/machine.ts'
-import { msg, setting, type MessageText } from '../../base/message.ts'
+import { msg, setting, type MessageText } from '../../base/text/message.ts'
 import type { EncodedRecord } from '../../cluster/record/record-codec.ts'
 import type { HostId } from '../../gossip/identity.ts'
 import type { Configuration } from '../configuration/configuration.ts'

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path'
 // oxlint-disable-next-line murmur/scoped -- awaited by startup
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Millis } from '../../base/machine.ts'
-import { msg, setting, type MessageText } from '../../base/message.ts'
+import { msg, setting, type MessageText } from '../../base/text/message.ts'
 import type { Configuration } from '../configuration/configuration.ts'
 import { openEphemeralState } from '../disk/data-directory.ts'
 import { readNodeManifest } from '../disk/node-manifest.ts'

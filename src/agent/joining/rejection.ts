@@ -3,7 +3,7 @@
  * knows the reason, so it publishes a finding for the doctor on every agent.
  */
 import { createFinding } from '../../reports/finding.ts'
-import { command, msg, setting } from '../../base/message.ts'
+import { command, msg, setting } from '../../base/text/message.ts'
 import type { NodeEvent } from '../../node/node.ts'
 import { findBannedNode, findRingMember, type RingRecord } from '../../cluster/record/record.ts'
 import type { HostId } from '../../gossip/identity.ts'

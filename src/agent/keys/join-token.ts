@@ -3,9 +3,9 @@
  * full membership, so messages must never echo any part of it.
  */
 import { isLoopback, splitAddress } from '../../base/address.ts'
-import { Reader, Writer } from '../../base/bytes.ts'
-import { formatList } from '../../base/format-list.ts'
-import { msg, setting } from '../../base/message.ts'
+import { Reader, Writer } from '../../base/wire/bytes.ts'
+import { formatList } from '../../base/text/format-list.ts'
+import { msg, setting } from '../../base/text/message.ts'
 import { sha256 } from '../system/entropy.ts'
 import { KEY_BYTES, createKey, type Key } from './keyring.ts'
 

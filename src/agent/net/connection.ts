@@ -11,7 +11,7 @@ import {
   type StreamHoldMode,
   type Millis,
 } from '../../base/machine.ts'
-import { errorCodes } from '../../base/error-details.ts'
+import { errorCodes } from '../../base/text/error-details.ts'
 import { MAX_FRAME_BYTES, FrameReader, encodeFrameHeader } from './frames.ts'
 import { CoalescingWriter } from './coalescing-writer.ts'
 

@@ -4,9 +4,9 @@
  * DNS.
  */
 import { isIP, isIPv4 } from 'node:net'
-import { BoundedMap } from '../../base/bounded-map.ts'
+import { BoundedMap } from '../../base/collections/bounded-map.ts'
 import { joinAddress, readAddress, splitAddress, writeAddress } from '../../base/address.ts'
-import { Reader, Writer } from '../../base/bytes.ts'
+import { Reader, Writer } from '../../base/wire/bytes.ts'
 import type { Address } from '../../base/machine.ts'
 
 export interface HostAndPort {

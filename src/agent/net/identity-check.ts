@@ -4,7 +4,7 @@
  * one that works. The later one therefore exits before it gossips under that identity.
  */
 import { randomInt } from 'node:crypto'
-import { Writer } from '../../base/bytes.ts'
+import { Writer } from '../../base/wire/bytes.ts'
 import type { Address, Millis } from '../../base/machine.ts'
 import { MAX_DATAGRAM_BYTES } from '../../gossip/dissemination/message-sender.ts'
 import {

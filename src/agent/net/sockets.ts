@@ -4,9 +4,9 @@ import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { createServer, type ListenOptions, type Server } from 'node:net'
 import { joinAddress } from '../../base/address.ts'
-import { msg, setting } from '../../base/message.ts'
+import { msg, setting } from '../../base/text/message.ts'
 import { lookupNumeric, getIpVersion } from './endpoints.ts'
-import { errorCodes, errorMessage } from '../../base/error-details.ts'
+import { errorCodes, errorMessage } from '../../base/text/error-details.ts'
 import { OperatorError } from '../failure.ts'
 
 export interface BoundSockets {

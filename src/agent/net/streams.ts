@@ -4,7 +4,7 @@
  * close is reported. Liveness connections, which detect a peer's exit, are kept in a separate pool.
  */
 import type { Server, Socket } from 'node:net'
-import { getOrCompute } from '../../base/cache.ts'
+import { getOrCompute } from '../../base/collections/cache.ts'
 import { STREAM_IDLE_TIMEOUT_MS } from '../../base/machine.ts'
 import type { Address, StreamCloseReason, StreamHoldMode, Millis } from '../../base/machine.ts'
 import { Connection } from './connection.ts'

@@ -1,6 +1,6 @@
 /** Waits for a drop. Until it is applied, the old keyspace takes rows that then vanish. */
 import type { Millis } from '../../base/machine.ts'
-import { compareNatural } from '../../base/natural-order.ts'
+import { compareNatural } from '../../base/text/natural-order.ts'
 import { findRingMember } from '../../cluster/record/record.ts'
 import type { HostId } from '../../gossip/identity.ts'
 import { refuse, type OperatorRefusal, type Unchanged } from '../../operations/decision.ts'

@@ -1,5 +1,5 @@
 /** What an agent offers for carrying out an operator's request. All values are read at request time. */
-import type { AdvisedRejection } from '../../base/advice.ts'
+import type { AdvisedRejection } from '../../base/text/advice.ts'
 import type { EncodedRecord } from '../../cluster/record/record-codec.ts'
 import type { HostId } from '../../gossip/identity.ts'
 import type { GossipView } from '../../gossip/view.ts'

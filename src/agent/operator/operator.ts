@@ -1,5 +1,5 @@
 /** Carries out an operator's request: asks `decide`, waits where that may help, and submits the commands. */
-import { formatRejection, type AdvisedRejection } from '../../base/advice.ts'
+import { formatRejection, type AdvisedRejection } from '../../base/text/advice.ts'
 import type { Millis } from '../../base/machine.ts'
 import { DROP_WAIT_MS } from '../../client/keyspace-drop.ts'
 import { decide, explainRejection } from '../../operations/decide.ts'

@@ -1,7 +1,7 @@
 /** Observes the seeds that have not responded, behind which a ring may exist. */
-import { formatList } from '../../base/format-list.ts'
+import { formatList } from '../../base/text/format-list.ts'
 import type { Millis } from '../../base/machine.ts'
-import { command, msg, setting } from '../../base/message.ts'
+import { command, msg, setting } from '../../base/text/message.ts'
 import { judgeBootstrap } from '../../cluster/bootstrap-verdict.ts'
 import type { BootstrapCommand } from '../../cluster/ring-command.ts'
 import { isLiveMember } from '../../gossip/member-status.ts'

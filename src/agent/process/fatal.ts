@@ -1,5 +1,5 @@
 /** Builds the operator errors for the few conditions under which an agent must stop. */
-import { command, msg } from '../../base/message.ts'
+import { command, msg } from '../../base/text/message.ts'
 import type { NodeEvent } from '../../node/node.ts'
 import type { Identity } from '../../gossip/identity.ts'
 import { adviseFreshStart, type PreviousMembership } from '../configuration/rejoin-advice.ts'

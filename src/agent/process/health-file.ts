@@ -1,7 +1,7 @@
 /** Writes the agent's readiness to a file, for health checks that do not use the API. */
 import { unlinkSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
-import { errorMessage } from '../../base/error-details.ts'
+import { errorMessage } from '../../base/text/error-details.ts'
 import type { ApiSources } from '../api/sources.ts'
 import { replaceFile } from '../disk/atomic-file.ts'
 import type { Scope } from '../system/scope.ts'

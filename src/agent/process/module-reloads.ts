@@ -7,7 +7,7 @@
  * gives them different names, directories or addresses.
  */
 import { resolve } from 'node:path'
-import { msg, setting } from '../../base/message.ts'
+import { msg, setting } from '../../base/text/message.ts'
 import { warnOnce } from '../../base/warn-once.ts'
 import type { AgentCore } from '../agent-interface.ts'
 import type { Configuration } from '../configuration/configuration.ts'

@@ -6,7 +6,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import type { Environment } from '../../client/user-token.ts'
-import { errorMessage } from '../../base/error-details.ts'
+import { errorMessage } from '../../base/text/error-details.ts'
 import type { Log } from '../events/log.ts'
 import type { AgentCore } from '../agent-interface.ts'
 import type { Scope } from '../system/scope.ts'

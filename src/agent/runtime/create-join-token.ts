@@ -1,5 +1,5 @@
 /** Creates the join token of a running agent's cluster. */
-import { msg, setting } from '../../base/message.ts'
+import { msg, setting } from '../../base/text/message.ts'
 import { openKeyring } from '../disk/keyring-file.ts'
 import { OperatorError } from '../failure.ts'
 import { isFixedPeer } from '../health/readiness.ts'

@@ -3,7 +3,7 @@
  * reasons why it is not in a ring.
  */
 import { RING_METADATA_KEY } from '../../base/metadata-keys.ts'
-import { toSentence } from '../../base/sentence.ts'
+import { toSentence } from '../../base/text/sentence.ts'
 import type { Node } from '../../node/node.ts'
 import { findBannedNode, findRingMember, type BannedNode } from '../../cluster/record/record.ts'
 import { describeFinding, type Finding } from '../../reports/finding.ts'

@@ -1,7 +1,7 @@
 /** Takes members out of the ring for an application, which may have no API to ask. */
-import { describeSteps, type AdvisedStep } from '../../base/advice.ts'
-import { msg, type MessageText } from '../../base/message.ts'
-import { toSentence } from '../../base/sentence.ts'
+import { describeSteps, type AdvisedStep } from '../../base/text/advice.ts'
+import { msg, type MessageText } from '../../base/text/message.ts'
+import { toSentence } from '../../base/text/sentence.ts'
 import { getRemovedHosts, type RingChange } from '../../cluster/change-request.ts'
 import { listMoveParts } from '../../cluster/record/batch.ts'
 import { findRingMember } from '../../cluster/record/record.ts'

@@ -1,5 +1,5 @@
 /** Reports the conflicts among the settings in force, and the agent's own values that the ring overrides. */
-import { command, msg, type MessageText } from '../../base/message.ts'
+import { command, msg, type MessageText } from '../../base/text/message.ts'
 import { isDetectorSetting, parseDetectorOverrides } from '../../cluster/detector-overrides.ts'
 import type { RingRecord } from '../../cluster/record/record.ts'
 import { createFinding } from '../../reports/finding.ts'

@@ -1,5 +1,5 @@
 /** Publishes this node's part in the latest epochs, so that any agent can show who decided them. */
-import { BoundedMap } from '../../base/bounded-map.ts'
+import { BoundedMap } from '../../base/collections/bounded-map.ts'
 import {
   RING_METADATA_KEY,
   VOTES_METADATA_KEY,

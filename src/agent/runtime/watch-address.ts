@@ -1,7 +1,7 @@
 /** Connects the check of the advertised address to the system's interfaces and to DNS. */
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
-import { errorCodes } from '../../base/error-details.ts'
+import { errorCodes } from '../../base/text/error-details.ts'
 import {
   ADDRESS_CHECK_INTERVAL_MS,
   AddressWatch,

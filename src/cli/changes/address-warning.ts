@@ -4,7 +4,7 @@
  */
 import { isIP } from 'node:net'
 import { splitAddress } from '../../base/address.ts'
-import { escapeText } from '../../base/escape-text.ts'
+import { escapeText } from '../../base/text/escape-text.ts'
 import { findMatchingNodes, type NodeIdentifiers } from '../../gossip/member-status.ts'
 import { printLine, type CommandContext } from '../command-context.ts'
 

@@ -4,11 +4,11 @@
  * what would be lost.
  */
 import { findMatchingNodes } from '../../gossip/member-status.ts'
-import { formatList } from '../../base/format-list.ts'
-import { toSentence } from '../../base/sentence.ts'
-import { errorMessage } from '../../base/error-details.ts'
-import { remoteCommand } from '../../base/message.ts'
-import { escapeText } from '../../base/escape-text.ts'
+import { formatList } from '../../base/text/format-list.ts'
+import { toSentence } from '../../base/text/sentence.ts'
+import { errorMessage } from '../../base/text/error-details.ts'
+import { remoteCommand } from '../../base/text/message.ts'
+import { escapeText } from '../../base/text/escape-text.ts'
 import { readFile } from 'node:fs/promises'
 import { openStoppedNode, type StoppedNode } from '../../agent/disk/offline-recovery.ts'
 import { probeTcpPort } from '../../agent/net/tcp-probe.ts'

@@ -3,19 +3,19 @@
  * stable when no range movement or change request is pending and all live nodes have the same ring
  * record.
  */
-import { decodeChangeLabel, toCommandLabel } from '../../base/change-labels.ts'
+import { decodeChangeLabel, toCommandLabel } from '../../base/text/change-labels.ts'
 import * as v from 'valibot'
-import { tryParseJson } from '../../base/json.ts'
-import { escapeText } from '../../base/escape-text.ts'
+import { tryParseJson } from '../../base/wire/json.ts'
+import { escapeText } from '../../base/text/escape-text.ts'
 import type { ChangeTracker, ChangeResult } from '../../client/change-tracker.ts'
-import type { ClusterResponse, MovesResponse } from '../../client/change-schemas.ts'
-import { getStreamItemSchema, buildHttpRequest } from '../../client/route-types.ts'
+import type { ClusterResponse, MovesResponse } from '../../client/api/change-schemas.ts'
+import { getStreamItemSchema, buildHttpRequest } from '../../client/api/route-types.ts'
 import { abortableSleep } from '../../client/when-aborted.ts'
 import { callAgent, isAgentUnavailable, MAX_FAILED_POLLS } from '../client/api.ts'
 import { followAgent } from '../client/follow.ts'
 import type { CommandContext } from '../command-context.ts'
 import { codedFailure, CommandFailure } from '../failure.ts'
-import { command, msg } from '../../base/message.ts'
+import { command, msg } from '../../base/text/message.ts'
 import { createWaitDisplay } from './wait-display.ts'
 
 const POLL_INTERVAL_MS = 250

@@ -1,6 +1,6 @@
 /** Shows on stderr what `--wait` is waiting for: as a progress bar in a terminal, or else as a log. */
-import { escapeText } from '../../base/escape-text.ts'
-import type { ClusterResponse, MovesResponse } from '../../client/change-schemas.ts'
+import { escapeText } from '../../base/text/escape-text.ts'
+import type { ClusterResponse, MovesResponse } from '../../client/api/change-schemas.ts'
 import type { CommandContext } from '../command-context.ts'
 import {
   formatProgressBar,

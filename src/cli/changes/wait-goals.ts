@@ -1,7 +1,7 @@
 /** What `murmur wait` can wait for: the end of a change, or nodes that are normal, gone or on standby. */
-import { escapeText } from '../../base/escape-text.ts'
-import { command, msg } from '../../base/message.ts'
-import type { ClusterResponse } from '../../client/change-schemas.ts'
+import { escapeText } from '../../base/text/escape-text.ts'
+import { command, msg } from '../../base/text/message.ts'
+import type { ClusterResponse } from '../../client/api/change-schemas.ts'
 import { findMatchingNodes, type NodeIdentifiers } from '../../gossip/member-status.ts'
 import { findPresentOrDeparted } from '../../reports/departed-nodes.ts'
 import { callAgent } from '../client/api.ts'

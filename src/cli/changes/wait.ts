@@ -2,10 +2,10 @@
  * Implements `murmur wait`: polls an agent until one change has ended, or some nodes have reached a
  * state. Each poll stands alone, so the agent may restart in between.
  */
-import { escapeText } from '../../base/escape-text.ts'
-import { command, msg } from '../../base/message.ts'
-import { toSentence } from '../../base/sentence.ts'
-import type { ClusterResponse } from '../../client/change-schemas.ts'
+import { escapeText } from '../../base/text/escape-text.ts'
+import { command, msg } from '../../base/text/message.ts'
+import { toSentence } from '../../base/text/sentence.ts'
+import type { ClusterResponse } from '../../client/api/change-schemas.ts'
 import { abortableSleep } from '../../client/when-aborted.ts'
 import { callAgent } from '../client/api.ts'
 import { resolveTargetUrl } from '../client/target.ts'

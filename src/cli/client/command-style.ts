@@ -5,11 +5,11 @@
  */
 import type { Command } from 'commander'
 import * as v from 'valibot'
-import { formatCommandLine, renderMessage, type MessageStyle } from '../../base/message.ts'
+import { formatCommandLine, renderMessage, type MessageStyle } from '../../base/text/message.ts'
 import type { CommandContext } from '../command-context.ts'
 import { acceptsApiFlag, findCommand } from './command-lookup.ts'
 import { getAdviceMessage } from '../../client/received-advice.ts'
-import { steps } from '../../client/common-schemas.ts'
+import { steps } from '../../client/api/common-schemas.ts'
 
 /**
  * Adds `--api` to each command that would contact an agent.

@@ -3,7 +3,7 @@
  * the local cluster in this directory, else the default address. `moved-agent.ts` can refuse both.
  */
 import { join } from 'node:path'
-import { command, type MessageText } from '../../base/message.ts'
+import { command, type MessageText } from '../../base/text/message.ts'
 import { DEFAULT_API } from '../../client/address.ts'
 import { parseApiUrl } from './api.ts'
 import { listLocalAgents, type ListedAgent } from './local-agents.ts'

@@ -1,5 +1,5 @@
 /** Advice from an agent as numbered steps. */
-import { renderMessage, type MessageStyle } from '../../base/message.ts'
+import { renderMessage, type MessageStyle } from '../../base/text/message.ts'
 import { getStepMessages, type ReceivedAdvice } from '../../client/received-advice.ts'
 import { wrapParagraph } from '../terminal/clip.ts'
 

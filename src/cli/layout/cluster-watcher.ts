@@ -3,8 +3,8 @@
  * interval, and the latest events are retained. If the agent goes away, the watcher may switch to
  * another.
  */
-import { errorMessage } from '../../base/error-details.ts'
-import { escapeDeep } from '../../base/escape-text.ts'
+import { errorMessage } from '../../base/text/error-details.ts'
+import { escapeDeep } from '../../base/text/escape-text.ts'
 import type { ClusterStatus } from '../../reports/status.ts'
 import { callAgent, isAgentUnavailable, shortUrl } from '../client/api.ts'
 import { followAgent, type FollowAgentOptions } from '../client/follow.ts'

@@ -1,9 +1,9 @@
 /** Formats an agent's events as text, for the terminal and the dashboard. */
 import * as v from 'valibot'
-import { BoundedMap } from '../../base/bounded-map.ts'
-import { escapeDeep } from '../../base/escape-text.ts'
-import { tryParseJson } from '../../base/json.ts'
-import { compareNatural } from '../../base/natural-order.ts'
+import { BoundedMap } from '../../base/collections/bounded-map.ts'
+import { escapeDeep } from '../../base/text/escape-text.ts'
+import { tryParseJson } from '../../base/wire/json.ts'
+import { compareNatural } from '../../base/text/natural-order.ts'
 import { isHostId } from '../../gossip/identity.ts'
 import { noteCrashProof } from './phi.ts'
 

@@ -1,5 +1,5 @@
 /** The output of `murmur explain NODE`: the node's state, who suspected it, and the evidence. */
-import type { EvidenceEntry, Explanation } from '../../client/response-schemas.ts'
+import type { EvidenceEntry, Explanation } from '../../client/api/response-schemas.ts'
 import type { Colours } from '../command-context.ts'
 import { NO_COLOURS } from '../command-context.ts'
 import { wrapParagraph } from '../terminal/clip.ts'

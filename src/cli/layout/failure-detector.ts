@@ -3,8 +3,8 @@
  * Both show the phi that decides, which `gossip/detector/silence-estimate.ts` defines.
  */
 import { at } from '../../base/assert.ts'
-import { compareNatural } from '../../base/natural-order.ts'
-import type { GossipMember, GossipTable } from '../../client/response-schemas.ts'
+import { compareNatural } from '../../base/text/natural-order.ts'
+import type { GossipMember, GossipTable } from '../../client/api/response-schemas.ts'
 import { formatSeconds } from '../../gossip/detector/tolerated-silence.ts'
 import type { Colours } from '../command-context.ts'
 import { wrapParagraph } from '../terminal/clip.ts'

@@ -3,8 +3,8 @@
  * generation are shown with version 0, because they arrive with the member's identity rather than
  * as versioned metadata. So is STATUS, which comes from the ring record.
  */
-import type { GossipMember, GossipTable } from '../../client/response-schemas.ts'
-import { compareNatural } from '../../base/natural-order.ts'
+import type { GossipMember, GossipTable } from '../../client/api/response-schemas.ts'
+import { compareNatural } from '../../base/text/natural-order.ts'
 
 export function formatGossipInfo(table: GossipTable): string[] {
   return sortByAddress(table).flatMap((member) => [

@@ -1,7 +1,7 @@
 /** Says what a survey of the agents has not read. */
 import { at } from '../../base/assert.ts'
-import { formatCount } from '../../base/quantity.ts'
-import type { HistoryResponse } from '../../client/history-schemas.ts'
+import { formatCount } from '../../base/text/quantity.ts'
+import type { HistoryResponse } from '../../client/api/history-schemas.ts'
 import { formatNameList } from './names.ts'
 import { formatDateTime } from './time.ts'
 

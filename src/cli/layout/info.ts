@@ -3,7 +3,7 @@
  * fields at the end.
  */
 import { formatBuild } from '../../reports/build-info.ts'
-import type { InfoResponse } from '../../client/response-schemas.ts'
+import type { InfoResponse } from '../../client/api/response-schemas.ts'
 import { formatLoad } from './status.ts'
 
 const BYTES_PER_MIB = 1024 * 1024

@@ -1,6 +1,6 @@
 /** Formats the size of a keyspace on all its replicas. Also used in the browser. */
-import { formatBytes } from '../../base/quantity.ts'
-import type { ClusterResponse } from '../../client/change-schemas.ts'
+import { formatBytes } from '../../base/text/quantity.ts'
+import type { ClusterResponse } from '../../client/api/change-schemas.ts'
 
 /** Returns undefined if the size is unknown. */
 export function formatKeyspaceSize({

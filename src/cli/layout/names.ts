@@ -2,7 +2,7 @@
  * Formats lists of node names and the nodes that the cluster is waiting for. Also used in the
  * browser.
  */
-import { compareNatural } from '../../base/natural-order.ts'
+import { compareNatural } from '../../base/text/natural-order.ts'
 import type { ClusterStatus } from '../../reports/status.ts'
 
 const MAX_NAMES_SHOWN = 6

@@ -1,5 +1,5 @@
 /** The colours of the nodes in every picture of the ring: in a terminal, on the dashboard and in the README. */
-import { compareNatural } from '../../base/natural-order.ts'
+import { compareNatural } from '../../base/text/natural-order.ts'
 
 /** Paul Tol's light scheme: distinct for colour-blind readers, and made for dark labels. */
 export const NODE_COLOURS: readonly string[] = [

@@ -1,6 +1,6 @@
 /** The table of `murmur keyspace sizes`. */
-import { formatBytes } from '../../base/quantity.ts'
-import type { SizesResponse } from '../../client/change-schemas.ts'
+import { formatBytes } from '../../base/text/quantity.ts'
+import type { SizesResponse } from '../../client/api/change-schemas.ts'
 import { formatTable } from './table.ts'
 
 export function formatNodeSizes({ nodes }: SizesResponse): string[] {

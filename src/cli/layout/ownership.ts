@@ -6,10 +6,10 @@
  * keyspaces have the same replication, show `?` if not, and show primary ranges if there is no
  * keyspace.
  */
-import { formatPercent } from '../../base/format-percent.ts'
-import { compareNatural } from '../../base/natural-order.ts'
-import { formatCount } from '../../base/quantity.ts'
-import type { PreviewResponse } from '../../client/change-schemas.ts'
+import { formatPercent } from '../../base/text/format-percent.ts'
+import { compareNatural } from '../../base/text/natural-order.ts'
+import { formatCount } from '../../base/text/quantity.ts'
+import type { PreviewResponse } from '../../client/api/change-schemas.ts'
 import type { OwnershipBasis } from '../../cluster/plan/balanced-ownership.ts'
 import type { ClusterStatus, NodeStatus } from '../../reports/status.ts'
 

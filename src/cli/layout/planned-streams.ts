@@ -1,6 +1,6 @@
 /** Sums up the streams of a dry run by the node that receives them. Also used in the browser. */
-import { compareNatural } from '../../base/natural-order.ts'
-import type { PreviewResponse } from '../../client/change-schemas.ts'
+import { compareNatural } from '../../base/text/natural-order.ts'
+import type { PreviewResponse } from '../../client/api/change-schemas.ts'
 import { formatNameList } from './names.ts'
 
 export type PlannedStreams = NonNullable<PreviewResponse['plan']>['copies']

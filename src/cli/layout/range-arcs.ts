@@ -1,5 +1,5 @@
 /** The token ranges as arcs of the ring diagram, with their replication state and movements. */
-import type { RangesResponse } from '../../client/response-schemas.ts'
+import type { RangesResponse } from '../../client/api/response-schemas.ts'
 import { getReplicaLiveness } from '../../base/store-status.ts'
 
 export interface Arc {

@@ -1,8 +1,8 @@
 /** Formats the progress of a range movement, and how it has changed the ownership of the ring. */
-import { escapeText } from '../../base/escape-text.ts'
-import { compareNatural } from '../../base/natural-order.ts'
-import { formatBytes } from '../../base/quantity.ts'
-import type { MovesResponse } from '../../client/change-schemas.ts'
+import { escapeText } from '../../base/text/escape-text.ts'
+import { compareNatural } from '../../base/text/natural-order.ts'
+import { formatBytes } from '../../base/text/quantity.ts'
+import type { MovesResponse } from '../../client/api/change-schemas.ts'
 import type { ClusterStatus } from '../../reports/status.ts'
 import { formatShare, getShownShare } from './ownership.ts'
 

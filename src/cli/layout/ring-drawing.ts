@@ -2,11 +2,11 @@
  * The output of `ring --draw`: the ring as a circle, with each range in the colour of its primary
  * replica, the moving ranges on an inner track, and a legend. It fits a terminal of 80 by 24.
  */
-import { toCommandLabel } from '../../base/change-labels.ts'
-import { formatCount } from '../../base/quantity.ts'
+import { toCommandLabel } from '../../base/text/change-labels.ts'
+import { formatCount } from '../../base/text/quantity.ts'
 import { getReplicaLiveness } from '../../base/store-status.ts'
-import type { MovesResponse } from '../../client/change-schemas.ts'
-import type { RangesResponse, RingResponse } from '../../client/response-schemas.ts'
+import type { MovesResponse } from '../../client/api/change-schemas.ts'
+import type { RangesResponse, RingResponse } from '../../client/api/response-schemas.ts'
 import { drawCircle, drawSwatch, type Band, type ColourDepth } from '../terminal/circle.ts'
 import { clip, padToWidth, visibleLength, wrapParagraph } from '../terminal/clip.ts'
 import { drawBalanceBar, explainBalanceBars } from './balance-bars.ts'

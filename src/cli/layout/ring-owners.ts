@@ -3,9 +3,9 @@
  * large one, the nodes that deserve attention do, and the others share one per rack or datacenter.
  */
 import { at } from '../../base/assert.ts'
-import { compareNatural } from '../../base/natural-order.ts'
+import { compareNatural } from '../../base/text/natural-order.ts'
 import { getReplicaLiveness } from '../../base/store-status.ts'
-import type { RingResponse } from '../../client/response-schemas.ts'
+import type { RingResponse } from '../../client/api/response-schemas.ts'
 import type { Paint } from '../terminal/circle.ts'
 import { NODE_COLOURS, type NodeColours } from './node-colours.ts'
 import { getShownShare } from './ownership.ts'

@@ -7,8 +7,8 @@ import type {
   EndpointsResponse,
   RangesResponse,
   RingResponse,
-} from '../../client/response-schemas.ts'
-import { compareNatural } from '../../base/natural-order.ts'
+} from '../../client/api/response-schemas.ts'
+import { compareNatural } from '../../base/text/natural-order.ts'
 import { formatNameList } from './names.ts'
 import { formatOwnershipNote, formatShare, getShownShare } from './ownership.ts'
 import { formatLoad, formatStateLetters } from './status.ts'

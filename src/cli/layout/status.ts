@@ -3,12 +3,12 @@
  * summary, and `murmur nodetool status`, which adds nothing.
  */
 import { splitAddress } from '../../base/address.ts'
-import { command, msg, renderMessage, type MessageStyle } from '../../base/message.ts'
+import { command, msg, renderMessage, type MessageStyle } from '../../base/text/message.ts'
 import { countNodes, type NodeState } from '../../base/node-counts.ts'
 import type { ClusterStatus, NodeStatus } from '../../reports/status.ts'
 import type { Colours } from '../command-context.ts'
 import { NO_COLOURS } from '../command-context.ts'
-import { compareNatural } from '../../base/natural-order.ts'
+import { compareNatural } from '../../base/text/natural-order.ts'
 import { formatNameList, formatWaitReasons } from './names.ts'
 import {
   formatBalanceNote,

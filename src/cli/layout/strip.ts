@@ -9,7 +9,7 @@ import { getPlacement } from '../../ring/placement.ts'
 import { simpleStrategy } from '../../ring/replication.ts'
 import type { Ring } from '../../ring/ring.ts'
 import { renderOwnershipChart } from '../../ring/terminal-chart.ts'
-import { compareNatural } from '../../base/natural-order.ts'
+import { compareNatural } from '../../base/text/natural-order.ts'
 import { padToWidth, visibleLength, wrapParagraph } from '../terminal/clip.ts'
 import { formatShare } from './ownership.ts'
 

@@ -1,5 +1,5 @@
 /** Formats who proposed the latest ring epochs and who agreed to them, for `murmur moves`. */
-import type { MovesResponse } from '../../client/change-schemas.ts'
+import type { MovesResponse } from '../../client/api/change-schemas.ts'
 import { wrapParagraph } from '../terminal/clip.ts'
 import { formatNameList } from './names.ts'
 

@@ -1,5 +1,5 @@
 /** Formats the risks of a ring change, for the CLI and the dashboard. */
-import type { PreviewResponse } from '../../client/change-schemas.ts'
+import type { PreviewResponse } from '../../client/api/change-schemas.ts'
 
 /** A change that fills the disks of a large ring has a warning for each node. */
 const MAX_WARNINGS = 10

@@ -1,7 +1,7 @@
 /** Reads from one agent what `murmur simulate cluster` needs to know about its cluster. */
 import { applyOverrides, parseSettings } from '../../agent/configuration/uniform-settings.ts'
 import { SETTINGS_METADATA_KEY } from '../../base/metadata-keys.ts'
-import { compareNatural } from '../../base/natural-order.ts'
+import { compareNatural } from '../../base/text/natural-order.ts'
 import { isDetectorSetting } from '../../cluster/detector-overrides.ts'
 import { isLiveMember } from '../../gossip/member-status.ts'
 import { gossipSettings, type Profile } from '../../gossip/settings.ts'

@@ -1,5 +1,5 @@
 /** Implements `failuredetector` and `nodetool failuredetector`. */
-import { escapeDeep } from '../../base/escape-text.ts'
+import { escapeDeep } from '../../base/text/escape-text.ts'
 import { callAgent } from '../client/api.ts'
 import { createColours, printLine, type CommandContext } from '../command-context.ts'
 import {

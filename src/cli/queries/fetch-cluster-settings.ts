@@ -1,5 +1,5 @@
 /** Reads the cluster-wide settings that the caller may see. */
-import type { ConfigResponse } from '../../client/change-schemas.ts'
+import type { ConfigResponse } from '../../client/api/change-schemas.ts'
 import { callAgent } from '../client/api.ts'
 import { CommandFailure } from '../failure.ts'
 

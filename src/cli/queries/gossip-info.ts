@@ -1,8 +1,8 @@
 /** Implements `murmur gossipinfo`. */
 import * as v from 'valibot'
 import { at } from '../../base/assert.ts'
-import { escapeDeep, escapeText } from '../../base/escape-text.ts'
-import { command, msg } from '../../base/message.ts'
+import { escapeDeep, escapeText } from '../../base/text/escape-text.ts'
+import { command, msg } from '../../base/text/message.ts'
 import { findMatchingNodes } from '../../gossip/member-status.ts'
 import { callAgentWithBody, type ValidatedResponse } from '../client/api.ts'
 import { resolveTargetUrl } from '../client/target.ts'

@@ -3,8 +3,8 @@
  * accepts any name and assumes a replication, so a misplaced word would otherwise go unnoticed.
  */
 import type { Command } from 'commander'
-import { escapeText } from '../../base/escape-text.ts'
-import { command, msg } from '../../base/message.ts'
+import { escapeText } from '../../base/text/escape-text.ts'
+import { command, msg } from '../../base/text/message.ts'
 import { callAgent } from '../client/api.ts'
 import { resolveTargetUrl } from '../client/target.ts'
 import { printLine, type CommandContext } from '../command-context.ts'

@@ -1,8 +1,8 @@
 /** The common pattern of most commands: call an agent and print its response. */
-import { escapeDeep } from '../../base/escape-text.ts'
+import { escapeDeep } from '../../base/text/escape-text.ts'
 import { redactStoreAddress } from '../../base/store-status.ts'
-import type { RouteInput } from '../../client/route-types.ts'
-import type { Route } from '../../client/routes.ts'
+import type { RouteInput } from '../../client/api/route-types.ts'
+import type { Route } from '../../client/api/routes.ts'
 import type { QueryOptions } from '../query-options.ts'
 import { callAgentWithBody, type ValidatedResponse } from '../client/api.ts'
 import type { CommandContext, Output } from '../command-context.ts'

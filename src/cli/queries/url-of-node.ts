@@ -1,6 +1,6 @@
 /** Finds the API of a node other than the contacted one. */
-import { command, msg, remoteCommand } from '../../base/message.ts'
-import { escapeText } from '../../base/escape-text.ts'
+import { command, msg, remoteCommand } from '../../base/text/message.ts'
+import { escapeText } from '../../base/text/escape-text.ts'
 import { apiToken } from '../../agent/api/api-headers.ts'
 import { findApiEndpoint, isPlainHttp } from '../../client/endpoints.ts'
 import { getCommandLineName } from '../../cluster/recovery-advice.ts'

@@ -1,5 +1,5 @@
 /** Shows a view of one agent's responses again and again, until Ctrl-C. */
-import { errorMessage } from '../../base/error-details.ts'
+import { errorMessage } from '../../base/text/error-details.ts'
 import { abortableSleep } from '../../client/when-aborted.ts'
 import { createTargetChooser } from '../client/target.ts'
 import { createColours, runAbortable, type CommandContext } from '../command-context.ts'

@@ -1,5 +1,5 @@
 /** A progress bar with the time left, on stderr. Without a terminal it prints nothing. */
-import { formatSeconds } from '../../base/quantity.ts'
+import { formatSeconds } from '../../base/text/quantity.ts'
 import type { CommandContext } from '../command-context.ts'
 
 export interface Progress {

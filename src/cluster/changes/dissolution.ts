@@ -10,7 +10,7 @@
  * To dissolve is to restart under a new host ID, and to join the older ring. So the younger ring goes
  * on until the older one has proved, by a record, that it works, and that it grants no lower token.
  */
-import { BoundedMap } from '../../base/bounded-map.ts'
+import { BoundedMap } from '../../base/collections/bounded-map.ts'
 import { NEVER, type Address, type Millis } from '../../base/machine.ts'
 import type { HostId } from '../../gossip/identity.ts'
 import type { SeedList } from '../../gossip/membership/seeds.ts'

@@ -1,5 +1,5 @@
 /** Plans requests to create, alter and drop a keyspace. */
-import type { AdvisedStep } from '../../base/advice.ts'
+import type { AdvisedStep } from '../../base/text/advice.ts'
 import {
   describeReplication,
   listReplicationFactors,
@@ -8,7 +8,7 @@ import {
 } from '../../ring/replication.ts'
 import { isTieBreaker, type RingRecord } from '../record/record.ts'
 import { findConflictingMoves, losesLastReplica } from './affected-ranges.ts'
-import { sortUnique } from '../../base/sort-unique.ts'
+import { sortUnique } from '../../base/collections/sort-unique.ts'
 import { startMove, findGroupsWithoutQuorum, getMoveValues } from './stages.ts'
 import { findBalanceKeyspace, getRingChanges, getTokenRing } from './layout.ts'
 import { createMove } from './membership.ts'

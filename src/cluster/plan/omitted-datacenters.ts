@@ -1,5 +1,5 @@
 /** How keyspaces stop naming the datacenters that are removed from the ring, or that an alter leaves out. */
-import { sortUnique } from '../../base/sort-unique.ts'
+import { sortUnique } from '../../base/collections/sort-unique.ts'
 import { listReplicationFactors, type Replication } from '../../ring/replication.ts'
 import {
   isTieBreaker,

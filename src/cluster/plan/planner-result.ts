@@ -1,5 +1,5 @@
 /** What the planner returns: the next record, if any, and the changes it decides or blocks. */
-import type { Advice } from '../../base/advice.ts'
+import type { Advice } from '../../base/text/advice.ts'
 import type { HostId } from '../../gossip/identity.ts'
 import type { ChangeRequest } from '../change-request.ts'
 import type { PlanReason } from '../record/reason.ts'

@@ -7,7 +7,7 @@ import { MAX_RECORD_BYTES, TOKEN_BYTES } from '../record/fields.ts'
 import { measureRecord } from '../record/record-codec.ts'
 import { findOversizedList, type MemberTokens, type RingRecord } from '../record/record.ts'
 import { rejectWithReason, type PlannerRejection } from './step.ts'
-import { command as commandText, msg, setting, type MessageText } from '../../base/message.ts'
+import { command as commandText, msg, setting, type MessageText } from '../../base/text/message.ts'
 
 /**
  * Reserved for the inputs that a proposal carries next to the record, and for the record's reasons.

@@ -3,7 +3,7 @@
  * the old and the new replicas, as with Cassandra's pending ranges. It is read from the old
  * replicas until the movement reaches the stage `read-new`, and then from the new ones.
  */
-import { getOrCompute } from '../../base/cache.ts'
+import { getOrCompute } from '../../base/collections/cache.ts'
 import type { HostId } from '../../gossip/identity.ts'
 import type { Member } from '../../ring/member.ts'
 import { getPlacement, type Placement } from '../../ring/placement.ts'

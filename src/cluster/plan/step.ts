@@ -2,10 +2,10 @@
  * Types and helpers shared by the planner: acknowledgements, plan steps, and decisions on change
  * requests.
  */
-import { createAdvice, type Advice, type AdvisedStep } from '../../base/advice.ts'
+import { createAdvice, type Advice, type AdvisedStep } from '../../base/text/advice.ts'
 import type { HostId } from '../../gossip/identity.ts'
 import type { RingRecord } from '../record/record.ts'
-import type { MessageText } from '../../base/message.ts'
+import type { MessageText } from '../../base/text/message.ts'
 import { describeReason } from '../record/reason-text.ts'
 import type { PlanReason } from '../record/reason.ts'
 import { describeWait, type WaitReason } from './wait-reasons.ts'

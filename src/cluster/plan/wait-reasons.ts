@@ -2,7 +2,7 @@
 import { describeMovement, type MoveValues } from '../record/reason-text.ts'
 import type { PlanReason } from '../record/reason.ts'
 import type { MonotonicMillis } from '../../base/machine.ts'
-import { formatList } from '../../base/format-list.ts'
+import { formatList } from '../../base/text/format-list.ts'
 
 export type WaitReason = Readonly<
   | { code: 'wait.move-limit'; limit: number }

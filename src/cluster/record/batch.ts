@@ -5,7 +5,7 @@
  * cancelled alone. A member and its named successor are one part: a `leave` with the successor in `by`.
  */
 import { assert } from '../../base/assert.ts'
-import { memoize } from '../../base/cache.ts'
+import { memoize } from '../../base/collections/cache.ts'
 import type { HostId } from '../../gossip/identity.ts'
 import type { Move, RingRecord } from './record.ts'
 

@@ -3,7 +3,7 @@
  * and from literal bytes, so it does not depend on the fields of a record. It carries the target's
  * digest: applying it gives either exactly the target or nothing.
  */
-import { blob, list, struct, type Infer } from '../../base/codec.ts'
+import { blob, list, struct, type Infer } from '../../base/wire/codec.ts'
 import { digestHex } from './digest.ts'
 import { count, digest, MAX_RECORD_BYTES } from './fields.ts'
 

@@ -3,7 +3,7 @@
  * another node may have taken that address. Only this module reads it.
  */
 import { address } from '../../base/address.ts'
-import type { Codec } from '../../base/codec.ts'
+import type { Codec } from '../../base/wire/codec.ts'
 import type { Address } from '../../base/machine.ts'
 import type { HostId } from '../../gossip/identity.ts'
 

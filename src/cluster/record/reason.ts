@@ -5,8 +5,8 @@
  * record stores the code and the values, and `reason-text.ts` renders them at the output, where the
  * wording is free to change. Adding a code or a value changes planner output and needs a new level.
  */
-import { tryParseJson } from '../../base/json.ts'
-import { truncateText } from '../../base/escape-text.ts'
+import { tryParseJson } from '../../base/wire/json.ts'
+import { truncateText } from '../../base/text/escape-text.ts'
 import { utf8Length } from '../../base/utf8.ts'
 import { MAX_ENCODED_REASON_BYTES, type RecordedDecision } from './record.ts'
 

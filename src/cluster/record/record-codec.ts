@@ -3,7 +3,7 @@
  * and planner output can be compared byte for byte. Decoding never throws, and rejects any bytes
  * that the encoder would not produce.
  */
-import { isOversizedEncoding, decodeBytes } from '../../base/codec.ts'
+import { isOversizedEncoding, decodeBytes } from '../../base/wire/codec.ts'
 import { compareTokens, type Token } from '../../ring/token.ts'
 import { digestHex, type RecordDigest } from './digest.ts'
 import {

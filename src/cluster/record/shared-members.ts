@@ -3,7 +3,7 @@
  * placements and the member index are cached by the identity of those objects.
  */
 import { at } from '../../base/assert.ts'
-import { hasSameItems } from '../../base/same-items.ts'
+import { hasSameItems } from '../../base/collections/same-items.ts'
 import { sameToken } from '../../ring/token.ts'
 import { findRingMember, type RecordMember, type RingRecord } from './record.ts'
 

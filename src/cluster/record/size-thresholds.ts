@@ -6,7 +6,7 @@
  * planner rejects these entries as settings. Only the simulator writes them, so that rings of a few
  * members run that code.
  */
-import { memoize } from '../../base/cache.ts'
+import { memoize } from '../../base/collections/cache.ts'
 import type { ConfigEntry, RingRecord } from './record.ts'
 
 export interface SizeThresholds {

@@ -7,7 +7,7 @@ import { isBeyondLoopback, isUnauthenticatedApi } from '../../agent/health/unaut
 import { splitValidAddress } from '../../agent/net/advertised-address.ts'
 import { resolveHost } from '../../agent/net/sockets.ts'
 import { joinAddress } from '../../base/address.ts'
-import { msg, setting } from '../../base/message.ts'
+import { msg, setting } from '../../base/text/message.ts'
 import { feature as locksFeature } from '../locks/index.ts'
 import { feature as servicesFeature } from '../services/index.ts'
 import { readPrimaryTerms } from './agent/consul-store.ts'

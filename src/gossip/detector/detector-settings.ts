@@ -1,5 +1,5 @@
 /** The settings of the failure detector that can change while a node runs. */
-import type { SettingValues } from '../../base/settings.ts'
+import type { SettingValues } from '../../base/settings/settings.ts'
 import { protocolSettings } from '../protocol-settings.ts'
 
 const { phiThreshold, phiAcceptablePause, slowMemberTimeout } = protocolSettings

@@ -2,7 +2,7 @@
  * Decodes received bytes, and drops what must not reach the protocol: malformed input, messages of
  * other clusters and rings, and this node's own messages.
  */
-import { BoundedMap } from '../../base/bounded-map.ts'
+import { BoundedMap } from '../../base/collections/bounded-map.ts'
 import type { Address, Channel, Millis } from '../../base/machine.ts'
 import type { Counters } from '../counters.ts'
 import {

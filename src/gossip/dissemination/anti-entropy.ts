@@ -17,7 +17,7 @@
  * difference makes the same messages, so a path that drops large datagrams would lose them every time.
  */
 import { NEVER, type Address, type Channel, type Millis } from '../../base/machine.ts'
-import type { Writer } from '../../base/bytes.ts'
+import type { Writer } from '../../base/wire/bytes.ts'
 import { scramble } from '../../base/random.ts'
 import { MAX_HASH_BUCKETS, SECTION, writeMemberDigests, writeFetchRequest } from '../wire/codec.ts'
 import type { BaselineSwitches } from '../baseline.ts'

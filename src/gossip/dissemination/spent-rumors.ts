@@ -6,7 +6,7 @@
  *
  * Spent rumors cause no message of their own, and come after all pending rumors.
  */
-import type { Writer } from '../../base/bytes.ts'
+import type { Writer } from '../../base/wire/bytes.ts'
 import type { MemberIndex } from '../table/members.ts'
 
 /** A spent rumor is kept for this many times its send limit in datagrams, whether or not they carry it. */

@@ -3,7 +3,7 @@
  * its table lacks may well exist. Application hosts do not count: they may have restarted with it,
  * and know as little. It sends nothing, and a later partition does not undo the result.
  */
-import { BoundedMap } from '../../base/bounded-map.ts'
+import { BoundedMap } from '../../base/collections/bounded-map.ts'
 import type { HostId, InstanceId } from '../identity.ts'
 import { isGone } from '../precedence.ts'
 import { isExpectedBack } from '../role.ts'

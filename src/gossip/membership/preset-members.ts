@@ -3,7 +3,7 @@
  * pings. Agents never use this.
  */
 import { at } from '../../base/assert.ts'
-import { partitionPoint } from '../../base/binary-search.ts'
+import { partitionPoint } from '../../base/collections/binary-search.ts'
 import type { Millis } from '../../base/machine.ts'
 import {
   clockwiseDistance,

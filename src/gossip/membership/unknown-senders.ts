@@ -3,7 +3,7 @@
  * may belong to another cluster with the same name, so they must not introduce any member. An
  * unknown sender is accepted only once a message shows that it meant this node.
  */
-import { BoundedMap } from '../../base/bounded-map.ts'
+import { BoundedMap } from '../../base/collections/bounded-map.ts'
 import type { BaselineSwitches } from '../baseline.ts'
 import { NO_INSTANCE, type Identity, type InstanceId } from '../identity.ts'
 import { isPresent } from '../precedence.ts'

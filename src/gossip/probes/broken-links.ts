@@ -9,7 +9,7 @@
  * Each node publishes its broken links as metadata. From that, any node can report the partition
  * and find the members that reach both ends of a link.
  */
-import { decodePrefix, encodeToBytes, list, u48 } from '../../base/codec.ts'
+import { decodePrefix, encodeToBytes, list, u48 } from '../../base/wire/codec.ts'
 import { NEVER, type Millis } from '../../base/machine.ts'
 import { BROKEN_LINKS_METADATA_KEY } from '../../base/metadata-keys.ts'
 import type { BaselineSwitches } from '../baseline.ts'

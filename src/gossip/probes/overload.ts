@@ -11,7 +11,7 @@
  * sign of overload. A refutation is compared with the current gossip interval. Otherwise the slower
  * gossip of an overload would make refutations later, and so increase that overload.
  */
-import { BoundedMap } from '../../base/bounded-map.ts'
+import { BoundedMap } from '../../base/collections/bounded-map.ts'
 import type { Millis } from '../../base/machine.ts'
 import { exp } from '../../base/math.ts'
 import { SELF, type MemberIndex, type MemberTable } from '../table/members.ts'

@@ -8,7 +8,7 @@
  * samples the adaptive timeouts could never grow.
  */
 import { assert } from '../../base/assert.ts'
-import { BoundedMap } from '../../base/bounded-map.ts'
+import { BoundedMap } from '../../base/collections/bounded-map.ts'
 import { NEVER, type Address, type Millis } from '../../base/machine.ts'
 import type { Random } from '../../base/random.ts'
 import type { MemberUpdate } from '../wire/member-update.ts'

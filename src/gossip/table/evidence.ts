@@ -1,5 +1,5 @@
 /** A short per-member history of reports and state changes, which `murmur explain` prints. */
-import { BoundedMap } from '../../base/bounded-map.ts'
+import { BoundedMap } from '../../base/collections/bounded-map.ts'
 import type { Millis } from '../../base/machine.ts'
 import type { HostId } from '../identity.ts'
 import type { Evidence } from '../view.ts'

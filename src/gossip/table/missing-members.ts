@@ -4,7 +4,7 @@
  * network outage can reform without seeds. No tombstone is dropped while any member is missing,
  * because that member may still consider the departed node alive.
  */
-import { BoundedMap } from '../../base/bounded-map.ts'
+import { BoundedMap } from '../../base/collections/bounded-map.ts'
 import type { HostId, Identity, Incarnation } from '../identity.ts'
 import { isExpectedBack } from '../role.ts'
 import { NO_MEMBER, type MemberTable } from './members.ts'

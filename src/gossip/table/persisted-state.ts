@@ -2,7 +2,7 @@
  * The on-disk format of gossip state: the node's identity and generation, its known members, and
  * tombstones.
  */
-import { Reader, Writer } from '../../base/bytes.ts'
+import { Reader, Writer } from '../../base/wire/bytes.ts'
 import { isHostId, type HostId } from '../identity.ts'
 import { readIdentity, readBoundedNumber, writeIdentity } from '../wire/member-update.ts'
 import type { KnownMember } from './members.ts'

@@ -10,7 +10,7 @@
  * No tombstone waits for a forgotten member, which may yet return and list the departed one. So the
  * generations of the last dropped tombstones stay in memory, and gossip does not bring them back.
  */
-import { BoundedMap } from '../../base/bounded-map.ts'
+import { BoundedMap } from '../../base/collections/bounded-map.ts'
 import { NEVER, type Millis } from '../../base/machine.ts'
 import type { HostId, Identity } from '../identity.ts'
 import type { MemberStore } from './member-store.ts'

@@ -5,7 +5,7 @@
  */
 import { readAddress, writeAddress } from '../../base/address.ts'
 import { assert } from '../../base/assert.ts'
-import { Reader, type Writer } from '../../base/bytes.ts'
+import { Reader, type Writer } from '../../base/wire/bytes.ts'
 import {
   WIRE_NUMBER_LIMIT,
   readBoundedNumber,

@@ -2,7 +2,7 @@
  * Caches decoded values by their encoded bytes, so that the nodes of a simulation share them. Only
  * values that this process encoded are added, so input from other processes cannot fill the cache.
  */
-import { Reader } from '../../base/bytes.ts'
+import { Reader } from '../../base/wire/bytes.ts'
 
 /** The cache is cleared at this size. Values in use are soon encoded again. */
 const MAX_ENTRIES = 16384

@@ -5,7 +5,7 @@
  */
 import { at } from '../../base/assert.ts'
 import { readAddress, writeAddress } from '../../base/address.ts'
-import { Writer, type Reader } from '../../base/bytes.ts'
+import { Writer, type Reader } from '../../base/wire/bytes.ts'
 import { toSharedKey } from '../../base/metadata-keys.ts'
 import { fromReleasedPhi, toReleasedPhi, type Accusation } from '../accusation.ts'
 import {

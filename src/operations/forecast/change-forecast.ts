@@ -1,8 +1,8 @@
 /** Predicts what a requested change does, what it waits for, and which risks it has. */
 import { isLiveMember } from '../../gossip/member-status.ts'
-import type { AdvisedStep } from '../../base/advice.ts'
-import { formatList } from '../../base/format-list.ts'
-import { command, msg, setting } from '../../base/message.ts'
+import type { AdvisedStep } from '../../base/text/advice.ts'
+import { formatList } from '../../base/text/format-list.ts'
+import { command, msg, setting } from '../../base/text/message.ts'
 import { adviseDatacenterRemoval } from '../../cluster/changes/recovery/datacenter-removal.ts'
 import { getMemberLoads } from '../../cluster/changes/wire/load-metadata.ts'
 import {

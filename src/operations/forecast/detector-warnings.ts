@@ -1,5 +1,5 @@
 /** Warns of what a cluster-wide value of the failure detector, or its removal, does to the members. */
-import { formatList } from '../../base/format-list.ts'
+import { formatList } from '../../base/text/format-list.ts'
 import type { RingChange } from '../../cluster/change-request.ts'
 import { isDetectorSetting, parseDetectorOverrides } from '../../cluster/detector-overrides.ts'
 import type { RingRecord } from '../../cluster/record/record.ts'

@@ -1,7 +1,7 @@
 /** Warns of a named successor that will not simply take the old node's place. */
-import { formatPercent } from '../../base/format-percent.ts'
-import { formatList } from '../../base/format-list.ts'
-import { joinMessages, msg, setting, type MessageText } from '../../base/message.ts'
+import { formatPercent } from '../../base/text/format-percent.ts'
+import { formatList } from '../../base/text/format-list.ts'
+import { joinMessages, msg, setting, type MessageText } from '../../base/text/message.ts'
 import { hasSuccessor, type RingChange } from '../../cluster/change-request.ts'
 import { createChangePreview } from '../../cluster/changes/preview/dry-run.ts'
 import { previewAfterMoves } from '../../cluster/changes/preview/preview.ts'

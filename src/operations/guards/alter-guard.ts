@@ -1,6 +1,6 @@
 /** An alter replaces the whole replication, so a datacenter that it leaves out would lose its replicas. */
-import { formatList } from '../../base/format-list.ts'
-import { sortUnique } from '../../base/sort-unique.ts'
+import { formatList } from '../../base/text/format-list.ts'
+import { sortUnique } from '../../base/collections/sort-unique.ts'
 import type { RingChange } from '../../cluster/change-request.ts'
 import {
   listUnmentionedDatacenters,

@@ -3,8 +3,8 @@
  * off. It then goes on acknowledging rows for the old keyspace, also after a new one has taken its
  * name, and deletes them when it returns.
  */
-import type { AdvisedStep } from '../../base/advice.ts'
-import { formatList } from '../../base/format-list.ts'
+import type { AdvisedStep } from '../../base/text/advice.ts'
+import { formatList } from '../../base/text/format-list.ts'
 import { createCommandStep } from '../../cluster/plan/step.ts'
 import { refuse, type OperatorRefusal } from '../decision.ts'
 import type { ChangeFlags, StateInRing } from '../request.ts'

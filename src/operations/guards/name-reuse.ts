@@ -2,8 +2,8 @@
  * Decides whether the name of a dropped keyspace may be used again. A member that lacks the drop takes
  * a write to the new keyspace for one to the old. It acknowledges the row, and deletes it later.
  */
-import { formatList } from '../../base/format-list.ts'
-import { compareNatural } from '../../base/natural-order.ts'
+import { formatList } from '../../base/text/format-list.ts'
+import { compareNatural } from '../../base/text/natural-order.ts'
 import type { RingChange } from '../../cluster/change-request.ts'
 import { findKeyspace } from '../../cluster/keyspace.ts'
 import { createCommandStep } from '../../cluster/plan/step.ts'

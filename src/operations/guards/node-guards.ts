@@ -1,6 +1,6 @@
 /** Decides whether the nodes that a change names are fit for it. */
-import { manualStep, type AdvisedStep } from '../../base/advice.ts'
-import { msg, setting } from '../../base/message.ts'
+import { manualStep, type AdvisedStep } from '../../base/text/advice.ts'
+import { msg, setting } from '../../base/text/message.ts'
 import {
   describeChange,
   getJoiningNode,

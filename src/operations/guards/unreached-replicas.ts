@@ -1,5 +1,5 @@
 /** Finds the members that could acknowledge a keyspace's rows although its drop does not reach them. */
-import type { AdvisedStep } from '../../base/advice.ts'
+import type { AdvisedStep } from '../../base/text/advice.ts'
 import { getStoreKinds } from '../../cluster/changes/wire/streaming-metadata.ts'
 import { majority, type RecordMember, type RingRecord } from '../../cluster/record/record.ts'
 import type { HostId } from '../../gossip/identity.ts'

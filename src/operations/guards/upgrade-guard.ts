@@ -2,7 +2,7 @@
  * Decides whether the feature level may rise beside the standby agents and application hosts. The planner
  * knows only the members, but an older agent could no longer follow the ring, and a level never falls.
  */
-import { formatList } from '../../base/format-list.ts'
+import { formatList } from '../../base/text/format-list.ts'
 import { describeReason } from '../../cluster/record/reason-text.ts'
 import { findBuild } from '../../reports/build-info.ts'
 import type { RingChange } from '../../cluster/change-request.ts'

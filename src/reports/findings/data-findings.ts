@@ -1,7 +1,7 @@
 /** Findings about replicas, repair and disks. */
-import { formatCount } from '../../base/quantity.ts'
-import { formatList } from '../../base/format-list.ts'
-import { command, msg, remoteCommand } from '../../base/message.ts'
+import { formatCount } from '../../base/text/quantity.ts'
+import { formatList } from '../../base/text/format-list.ts'
+import { command, msg, remoteCommand } from '../../base/text/message.ts'
 import { describeStoreKind } from '../../cluster/changes/wire/streaming-metadata.ts'
 import {
   defineFinding,

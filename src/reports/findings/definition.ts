@@ -1,7 +1,7 @@
 /** How a kind of finding is declared, and the phrases that several declarations share. */
-import type { AdvisedStep } from '../../base/advice.ts'
-import { formatList } from '../../base/format-list.ts'
-import type { MessageText } from '../../base/message.ts'
+import type { AdvisedStep } from '../../base/text/advice.ts'
+import { formatList } from '../../base/text/format-list.ts'
+import type { MessageText } from '../../base/text/message.ts'
 
 /** Turns the evidence for one finding code into text. */
 export interface FindingDefinition<Evidence> {

@@ -1,6 +1,6 @@
 /** Findings about locks, and about Patroni, whose keys the lock voters store. */
 import type { WallMillis } from '../../base/machine.ts'
-import { formatList } from '../../base/format-list.ts'
+import { formatList } from '../../base/text/format-list.ts'
 import { defineFinding } from './definition.ts'
 
 /** `12:00:00`, in UTC. @param time epoch milliseconds */

@@ -1,10 +1,10 @@
 /** Findings about connectivity between agents. */
-import { SAFE_STOP_COMMAND } from '../../base/advice.ts'
-import { formatCount } from '../../base/quantity.ts'
+import { SAFE_STOP_COMMAND } from '../../base/text/advice.ts'
+import { formatCount } from '../../base/text/quantity.ts'
 import { splitAddress } from '../../base/address.ts'
-import { formatList } from '../../base/format-list.ts'
+import { formatList } from '../../base/text/format-list.ts'
 import type { Address } from '../../base/machine.ts'
-import { command, msg, remoteCommand, setting, type MessageText } from '../../base/message.ts'
+import { command, msg, remoteCommand, setting, type MessageText } from '../../base/text/message.ts'
 import type { HostId } from '../../gossip/identity.ts'
 import { defineFinding, EXAMPLE_HOST_ID, type NodeEvidence } from './definition.ts'
 

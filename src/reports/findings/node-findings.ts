@@ -1,7 +1,7 @@
 /** Findings about single nodes: liveness, membership, clocks, settings and services. */
-import { formatList } from '../../base/format-list.ts'
-import { command, msg, remoteCommand, setting } from '../../base/message.ts'
-import { formatCount } from '../../base/quantity.ts'
+import { formatList } from '../../base/text/format-list.ts'
+import { command, msg, remoteCommand, setting } from '../../base/text/message.ts'
+import { formatCount } from '../../base/text/quantity.ts'
 import type { HostId } from '../../gossip/identity.ts'
 import type { BannedNode } from '../../cluster/record/record.ts'
 import { describeBan } from '../../cluster/recovery-advice.ts'

@@ -1,5 +1,5 @@
 /** Findings about ranges that lack replicas. The dashboard words their sums, so this imports little. */
-import { formatList } from '../../base/format-list.ts'
+import { formatList } from '../../base/text/format-list.ts'
 import { defineFinding, withVerb } from './definition.ts'
 
 /** `the store of n1 is down`, `the stores of n1 and n2 are down`. */

@@ -1,8 +1,8 @@
 /** Findings about encryption, certificates and access to the API. */
-import { formatList } from '../../base/format-list.ts'
+import { formatList } from '../../base/text/format-list.ts'
 import type { Address } from '../../base/machine.ts'
-import { msg, remoteCommand, setting, command } from '../../base/message.ts'
-import { shellQuote } from '../../base/shell-quote.ts'
+import { msg, remoteCommand, setting, command } from '../../base/text/message.ts'
+import { shellQuote } from '../../base/text/shell-quote.ts'
 import { defineFinding, withoutFullStop, withVerb, type NodeEvidence } from './definition.ts'
 import { CHECK_FOR_LONE_RING, COMPARE_KEYRINGS } from './network-findings.ts'
 

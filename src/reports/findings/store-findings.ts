@@ -1,10 +1,10 @@
 /** Findings about external stores, and about the keyspaces that any store keeps. */
-import { manualStep, waitStep, type AdvisedStep } from '../../base/advice.ts'
-import { formatList } from '../../base/format-list.ts'
-import { command, msg } from '../../base/message.ts'
+import { manualStep, waitStep, type AdvisedStep } from '../../base/text/advice.ts'
+import { formatList } from '../../base/text/format-list.ts'
+import { command, msg } from '../../base/text/message.ts'
 import { DROPPED_KEYSPACES_SETTING } from '../../cluster/cluster-settings.ts'
 import { defineFinding, type NodeEvidence } from './definition.ts'
-import { compareNatural } from '../../base/natural-order.ts'
+import { compareNatural } from '../../base/text/natural-order.ts'
 
 /** `store of n1`, `stores of n1 and n2`. */
 function describeStores(nodes: readonly string[]): string {

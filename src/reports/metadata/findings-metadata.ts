@@ -6,8 +6,8 @@
  */
 import { isLiveMember } from '../../gossip/member-status.ts'
 import { FINDINGS_METADATA_KEY, findMetadataValue } from '../../base/metadata-keys.ts'
-import { createAdvice, type AdvisedStep } from '../../base/advice.ts'
-import { memoize } from '../../base/cache.ts'
+import { createAdvice, type AdvisedStep } from '../../base/text/advice.ts'
+import { memoize } from '../../base/collections/cache.ts'
 import {
   decodePrefix,
   textTruncatedToBytes,
@@ -17,10 +17,10 @@ import {
   pair,
   struct,
   text,
-} from '../../base/codec.ts'
-import { isTooDeep, tryParseJson } from '../../base/json.ts'
+} from '../../base/wire/codec.ts'
+import { isTooDeep, tryParseJson } from '../../base/wire/json.ts'
 import type { Address } from '../../base/machine.ts'
-import { decodeAdviceSteps, encodeAdviceSteps } from '../../base/advice-json.ts'
+import { decodeAdviceSteps, encodeAdviceSteps } from '../../base/text/advice-json.ts'
 import { utf8Length } from '../../base/utf8.ts'
 import type { GossipView, MemberView } from '../../gossip/view.ts'
 import { getFixedImpact, type Finding } from '../finding.ts'

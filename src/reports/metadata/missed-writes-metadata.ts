@@ -12,7 +12,7 @@ import {
   truncatedList,
   struct,
   type Infer,
-} from '../../base/codec.ts'
+} from '../../base/wire/codec.ts'
 import type { HostId } from '../../gossip/identity.ts'
 import type { GossipView } from '../../gossip/view.ts'
 import { hostId } from '../../cluster/record/fields.ts'

@@ -3,7 +3,7 @@
  * consistent, and for which members it stores hints. It lets any agent show the repair status of
  * the whole cluster.
  */
-import { memoize } from '../../base/cache.ts'
+import { memoize } from '../../base/collections/cache.ts'
 import {
   mapCodec,
   decodePrefix,
@@ -14,7 +14,7 @@ import {
   roundedVarint,
   type Codec,
   type Infer,
-} from '../../base/codec.ts'
+} from '../../base/wire/codec.ts'
 import type { Millis } from '../../base/machine.ts'
 import { hostId } from '../../cluster/record/fields.ts'
 import type { RepairProgress } from '../repair-progress.ts'

@@ -3,8 +3,8 @@
  * extension. A reader discards the whole base part if one value exceeds its limits, so those limits
  * must not change.
  */
-import { Writer } from '../../base/bytes.ts'
-import { decodePrefix, list, remainingBytes, text, type Codec } from '../../base/codec.ts'
+import { Writer } from '../../base/wire/bytes.ts'
+import { decodePrefix, list, remainingBytes, text, type Codec } from '../../base/wire/codec.ts'
 import { MAX_METADATA_VALUE_BYTES } from '../../gossip/wire/member-update.ts'
 
 /** Maximum number of services per agent. */

@@ -14,7 +14,7 @@ import {
   textTruncatedToBytes,
   truncatedList,
   type Infer,
-} from '../../base/codec.ts'
+} from '../../base/wire/codec.ts'
 import { findMetadataValue, UNHEALTHY_SERVICES_METADATA_KEY } from '../../base/metadata-keys.ts'
 import type { MemberView } from '../../gossip/view.ts'
 import { MAX_METADATA_VALUE_BYTES } from '../../gossip/wire/member-update.ts'

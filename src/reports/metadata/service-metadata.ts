@@ -14,7 +14,7 @@ import {
   text,
   u16,
   type Infer,
-} from '../../base/codec.ts'
+} from '../../base/wire/codec.ts'
 import { utf8Length } from '../../base/utf8.ts'
 import { MAX_METADATA_VALUE_BYTES } from '../../gossip/wire/member-update.ts'
 import {

@@ -7,7 +7,7 @@ import {
   struct,
   textTruncatedToBytes,
   truncatedList,
-} from '../../base/codec.ts'
+} from '../../base/wire/codec.ts'
 import {
   EXTERNAL_STORE_METADATA_KEY,
   findMetadataValue,

@@ -11,7 +11,7 @@ import {
   u32,
   varint,
   type Infer,
-} from '../../base/codec.ts'
+} from '../../base/wire/codec.ts'
 import { findMetadataValue, VOTES_METADATA_KEY } from '../../base/metadata-keys.ts'
 import type { MemberView } from '../../gossip/view.ts'
 import { createAutoRebalanceRequest } from '../../cluster/changes/rules/auto-rebalance.ts'

@@ -14,7 +14,7 @@ import {
 import { findMisspelledVariables } from '../../../src/agent/configuration/environment.ts'
 import { agentSettings } from '../../../src/agent/configuration/settings.ts'
 import { STRICT_VARIABLES } from '../../../src/agent/configuration/strict-variables.ts'
-import { getEnvironmentVariable, type Setting } from '../../../src/base/settings.ts'
+import { getEnvironmentVariable, type Setting } from '../../../src/base/settings/settings.ts'
 
 interface ConfigSources {
   readonly flags?: Record<string, unknown>

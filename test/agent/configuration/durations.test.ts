@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { parseServiceSetting } from '../../../src/agent/configuration/service-setting.ts'
 import { agentSettings } from '../../../src/agent/configuration/settings.ts'
-import { resolveSettings, type SettingDeclarations } from '../../../src/base/settings.ts'
+import { resolveSettings, type SettingDeclarations } from '../../../src/base/settings/settings.ts'
 import { secondsParser } from '../../../src/cli/numbers.ts'
 import {
   removeDurationUnit,

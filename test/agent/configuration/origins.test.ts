@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { renderForOrigins, type Origins } from '../../../src/agent/configuration/origins.ts'
-import { command, msg, setting } from '../../../src/base/message.ts'
+import { command, msg, setting } from '../../../src/base/text/message.ts'
 
 const cliOrigins: Origins = { usual: 'flag', of: { kv: { variable: 'MURMUR_KV' } } }
 const libraryOrigins: Origins = { usual: 'program', of: {} }

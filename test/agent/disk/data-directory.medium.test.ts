@@ -14,7 +14,7 @@ import { computeLogChecksum, readLog } from '../../../src/agent/disk/leveldb/log
 import { StateStore } from '../../../src/agent/disk/state-store.ts'
 import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
-import { Writer } from '../../../src/base/bytes.ts'
+import { Writer } from '../../../src/base/wire/bytes.ts'
 import { ringKeys } from '../../../src/cluster/changes/wire/durable-ring.ts'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
 import { createFirstRecord } from '../../../src/cluster/plan/first-record.ts'

@@ -1,8 +1,8 @@
 /** Tests how an agent gossips findings about itself, so that the doctor on any node shows them. */
 import { FINDINGS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
-import { createAdvice, type AdvisedStep } from '../../../src/base/advice.ts'
+import { createAdvice, type AdvisedStep } from '../../../src/base/text/advice.ts'
 import { expect, jest, test } from '@jest/globals'
-import { decodeAdviceSteps } from '../../../src/base/advice-json.ts'
+import { decodeAdviceSteps } from '../../../src/base/text/advice-json.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
 import { reportRejection } from '../../../src/agent/joining/rejection.ts'
 import { LocalFindings } from '../../../src/agent/health/local-findings.ts'

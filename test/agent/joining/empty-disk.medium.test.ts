@@ -8,7 +8,7 @@ import { loadConfiguration } from '../../../src/agent/configuration/configuratio
 import { readNodeManifest } from '../../../src/agent/disk/node-manifest.ts'
 import { silentLog, type Log } from '../../../src/agent/events/log.ts'
 import { SEED_WAIT_MS } from '../../../src/agent/operator/silent-seeds.ts'
-import { errorCodes } from '../../../src/base/error-details.ts'
+import { errorCodes } from '../../../src/base/text/error-details.ts'
 import { Client } from '../../../src/client/index.ts'
 import { runAgent, type Agent } from '../../../src/compose/agent.ts'
 import { splitValidAddress } from '../../../src/agent/net/advertised-address.ts'

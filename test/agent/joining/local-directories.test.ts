@@ -12,7 +12,7 @@ import {
 } from '../../../src/agent/joining/local-directories.ts'
 import type { Observer } from '../../../src/agent/joining/observation.ts'
 import { DEFAULT_CLUSTER_NAME } from '../../../src/gossip/identity.ts'
-import type { MessageText } from '../../../src/base/message.ts'
+import type { MessageText } from '../../../src/base/text/message.ts'
 
 const STATES = ['missing', 'ring', 'no ring', 'left', 'other cluster'] as const
 const ALL_SERIES = STATES.flatMap((a) => STATES.flatMap((b) => STATES.map((c) => [a, b, c])))

@@ -10,7 +10,7 @@ import { LocalPeers } from '../../../src/agent/joining/local-discovery.ts'
 import type { LocalIdentity } from '../../../src/agent/joining/local-identity.ts'
 import { createObservation } from '../../../src/agent/joining/observation.ts'
 import { announceBootstrap, checkNoOtherRing } from '../../../src/agent/joining/other-rings.ts'
-import { errorCodes } from '../../../src/base/error-details.ts'
+import { errorCodes } from '../../../src/base/text/error-details.ts'
 
 const cleanups: (() => unknown)[] = []
 const warn = (): void => undefined

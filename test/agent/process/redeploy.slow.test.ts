@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { assertDefined, at } from '../../../src/base/assert.ts'
-import { errorCodes, errorMessage } from '../../../src/base/error-details.ts'
+import { errorCodes, errorMessage } from '../../../src/base/text/error-details.ts'
 import { bundleTestProgram } from '../../harness/bundled.ts'
 import { freeBasePort } from '../../harness/live-cluster.ts'
 

@@ -2,7 +2,7 @@
  * Regression tests for the changes that nodes request by themselves, after outages and partitions.
  */
 import { describe, expect, test } from '@jest/globals'
-import { withDefaults } from '../../../src/base/settings.ts'
+import { withDefaults } from '../../../src/base/settings/settings.ts'
 import { Node } from '../../../src/node/node.ts'
 import { ringSettings } from '../../../src/cluster/ring-settings.ts'
 import type { VirtualHost } from '../../../simulations/engine/host.ts'

@@ -1,6 +1,6 @@
 /** Tests batches in a simulated cluster. The test itself finishes each stream. */
 import { expect, test } from '@jest/globals'
-import { withDefaults } from '../../../src/base/settings.ts'
+import { withDefaults } from '../../../src/base/settings/settings.ts'
 import { Node } from '../../../src/node/node.ts'
 import { ringSettings } from '../../../src/cluster/ring-settings.ts'
 import type { VirtualHost } from '../../../simulations/engine/host.ts'

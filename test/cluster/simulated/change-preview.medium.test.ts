@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import type { VirtualHost } from '../../../simulations/engine/host.ts'
 import { World } from '../../../simulations/engine/world.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
-import { changeSchemas } from '../../../src/client/change-schemas.ts'
+import { changeSchemas } from '../../../src/client/api/change-schemas.ts'
 import {
   LOAD_METADATA_KEY,
   REPLICA_STATE_METADATA_KEY,

@@ -3,7 +3,7 @@
  * a removal unblocks movements that wait for it, and a joining node that dies while streaming is
  * cancelled.
  */
-import { createAdvice } from '../../../src/base/advice.ts'
+import { createAdvice } from '../../../src/base/text/advice.ts'
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.ts'
 import { previewChange } from '../../../src/cluster/changes/preview/preview.ts'

@@ -1,6 +1,6 @@
 /** Follows the manual's procedure "Exchange a host" in a simulated ring of three. */
 import { expect, test } from '@jest/globals'
-import { withDefaults } from '../../../src/base/settings.ts'
+import { withDefaults } from '../../../src/base/settings/settings.ts'
 import { listMoveParts } from '../../../src/cluster/record/batch.ts'
 import { ringSettings } from '../../../src/cluster/ring-settings.ts'
 import { Node } from '../../../src/node/node.ts'

@@ -7,13 +7,13 @@ import { expect, test } from '@jest/globals'
 import type { VirtualHost } from '../../../simulations/engine/host.ts'
 import { World } from '../../../simulations/engine/world.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
-import { MAX_VARINT } from '../../../src/base/bytes.ts'
+import { MAX_VARINT } from '../../../src/base/wire/bytes.ts'
 import {
   REQUESTS_METADATA_KEY,
   STORE_STATUS_METADATA_KEY,
 } from '../../../src/base/metadata-keys.ts'
 import { Random } from '../../../src/base/random.ts'
-import { withDefaults, type SettingDeclarations } from '../../../src/base/settings.ts'
+import { withDefaults, type SettingDeclarations } from '../../../src/base/settings/settings.ts'
 import {
   createChangeRequest,
   createJoiningNode,

@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { STORE_KIND_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
-import { withDefaults } from '../../../src/base/settings.ts'
+import { withDefaults } from '../../../src/base/settings/settings.ts'
 import { encodeUtf8 } from '../../../src/base/utf8.ts'
 import { Node } from '../../../src/node/node.ts'
 import { ringSettings } from '../../../src/cluster/ring-settings.ts'

@@ -1,7 +1,7 @@
 /** Tests standby agents and decommissions with a successor, and how a failed one is reported. */
 import { describe, expect, jest, test } from '@jest/globals'
 import { assertDefined, at } from '../../../src/base/assert.ts'
-import { withDefaults } from '../../../src/base/settings.ts'
+import { withDefaults } from '../../../src/base/settings/settings.ts'
 import { createJoiningNode } from '../../../src/cluster/change-request.ts'
 import { listMoveParts } from '../../../src/cluster/record/batch.ts'
 import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'

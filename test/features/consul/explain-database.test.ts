@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { formatDatabaseHistory } from '../../../src/features/consul/cli/database-layout.ts'
 import { formatDateTime } from '../../../src/cli/layout/time.ts'
-import type { DatabaseHistoryResponse } from '../../../src/client/database-schemas.ts'
+import type { DatabaseHistoryResponse } from '../../../src/client/api/database-schemas.ts'
 
 const START = Date.UTC(2026, 0, 2, 3, 12, 14)
 const isoTime = (seconds: number): string => new Date(START + seconds * 1000).toISOString()

@@ -2,11 +2,11 @@
  * Tests the dashboard's logic without a browser: summary texts, the history timeline, and the
  * requests and command lines of its forms.
  */
-import { command, msg } from '../../../src/base/message.ts'
+import { command, msg } from '../../../src/base/text/message.ts'
 import { splitAtCommands } from '../../../src/features/dashboard/page/advice.ts'
 import { describe, expect, test } from '@jest/globals'
 import { text } from 'node:stream/consumers'
-import type { DoctorResponse } from '../../../src/client/change-schemas.ts'
+import type { DoctorResponse } from '../../../src/client/api/change-schemas.ts'
 import { findOutages, findUpSince } from '../../../src/features/dashboard/page/panels/outages.ts'
 import type { DisplayEvent } from '../../../src/cli/layout/event-text.ts'
 import { EvidenceLog } from '../../../src/gossip/table/evidence.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals'
 import { Resolver } from 'node:dns/promises'
-import { errorCodes } from '../../../src/base/error-details.ts'
+import { errorCodes } from '../../../src/base/text/error-details.ts'
 import { setUpAgentFixture } from '../../agent/agent-fixture.ts'
 import { freeAddress, freePort } from '../../harness/ports.ts'
 import { until } from '../../harness/until.ts'

@@ -4,7 +4,7 @@ import {
   REPLICA_STATE_METADATA_KEY,
 } from '../../../src/base/metadata-keys.ts'
 import { expect, test } from '@jest/globals'
-import { createAdvice } from '../../../src/base/advice.ts'
+import { createAdvice } from '../../../src/base/text/advice.ts'
 import { encodeUtf8 } from '../../../src/base/utf8.ts'
 import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
 import type { FindingCode } from '../../../src/reports/finding.ts'

@@ -4,7 +4,7 @@
  * to clear.
  */
 import { describe, expect, test } from '@jest/globals'
-import { formatStep } from '../../../src/base/advice.ts'
+import { formatStep } from '../../../src/base/text/advice.ts'
 import { openApi } from '../../../src/agent/api/server.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
 import { runCli } from '../../../src/cli/run.ts'

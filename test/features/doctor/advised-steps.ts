@@ -1,5 +1,5 @@
 /** Extracts and abbreviates the doctor's advice. */
-import type { AdvisedStep } from '../../../src/base/advice.ts'
+import type { AdvisedStep } from '../../../src/base/text/advice.ts'
 import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
 import type { FindingCode } from '../../../src/reports/finding.ts'
 import type { RingView } from '../../../src/reports/ring-view.ts'

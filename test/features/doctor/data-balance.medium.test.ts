@@ -1,7 +1,7 @@
 /** Tests the balance of a ring whose data is in a keyspace with fewer replicas than another. */
 import { describe, expect, test } from '@jest/globals'
 import { countOwnership } from '../../../simulations/swarm/ring/checkers/imbalance.ts'
-import { getOrCompute } from '../../../src/base/cache.ts'
+import { getOrCompute } from '../../../src/base/collections/cache.ts'
 import { formatBalanceNote } from '../../../src/cli/layout/ownership.ts'
 import type { RingChange } from '../../../src/cluster/change-request.ts'
 import { isWorthRebalancing } from '../../../src/cluster/changes/rules/auto-rebalance.ts'

@@ -1,7 +1,7 @@
 /** How `murmur doctor` and `murmur explain` lay out problems. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { toApiStep, type AdvisedStep } from '../../../src/base/advice.ts'
+import { toApiStep, type AdvisedStep } from '../../../src/base/text/advice.ts'
 import { createCommandStyle } from '../../../src/cli/client/command-style.ts'
 import { formatDoctorReport } from '../../../src/features/common/cli/findings-layout.ts'
 import { formatExplanation } from '../../../src/cli/layout/explanation.ts'

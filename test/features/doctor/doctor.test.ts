@@ -11,7 +11,7 @@ import {
 import { rejectOperation } from '../../../src/cluster/plan/step.ts'
 import { expect, test } from '@jest/globals'
 import { explainMissingRing } from '../../../src/reports/no-ring.ts'
-import { formatSteps } from '../../../src/base/advice.ts'
+import { formatSteps } from '../../../src/base/text/advice.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
 import { encodeUtf8 } from '../../../src/base/utf8.ts'
 import { encodeStreamProgress } from '../../../src/cluster/changes/wire/streaming-metadata.ts'

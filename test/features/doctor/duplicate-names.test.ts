@@ -1,6 +1,6 @@
 /** Tests that the doctor tells apart nodes with the same name. */
 import { expect, test } from '@jest/globals'
-import type { AdvisedStep } from '../../../src/base/advice.ts'
+import type { AdvisedStep } from '../../../src/base/text/advice.ts'
 import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.ts'
 import type { RingView } from '../../../src/reports/ring-view.ts'

@@ -7,7 +7,7 @@ import {
   uniformSettings,
 } from '../../../src/agent/configuration/uniform-settings.ts'
 import { SETTINGS_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
-import { flagName, type Setting } from '../../../src/base/settings.ts'
+import { flagName, type Setting } from '../../../src/base/settings/settings.ts'
 import { encodeUtf8 } from '../../../src/base/utf8.ts'
 import { runCli } from '../../../src/cli/run.ts'
 import { clusterSettings } from '../../../src/cluster/cluster-settings.ts'

@@ -1,7 +1,7 @@
 /** Tests what a survey of the agents says that it has not read. */
 import { expect, test } from '@jest/globals'
 import { describeHistoryGaps, formatToSecond } from '../../../src/cli/layout/history-gaps.ts'
-import type { HistoryResponse } from '../../../src/client/history-schemas.ts'
+import type { HistoryResponse } from '../../../src/client/api/history-schemas.ts'
 
 const EARLY = '2026-02-01T10:00:00.000Z'
 const LATE = '2026-03-01T10:00:00.000Z'

@@ -1,7 +1,7 @@
 /** Tests which pauses of a history `murmur simulate cluster --since` replays. */
 import { expect, test } from '@jest/globals'
 import { selectPauses } from '../../../simulations/command/cluster/real-pauses.ts'
-import type { HistoryResponse } from '../../../src/client/history-schemas.ts'
+import type { HistoryResponse } from '../../../src/client/api/history-schemas.ts'
 
 type Item = HistoryResponse['items'][number]
 const HOUR_MS = 3_600_000

@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { expect, test } from '@jest/globals'
-import { shellQuote } from '../../../src/base/shell-quote.ts'
+import { shellQuote } from '../../../src/base/text/shell-quote.ts'
 import { layOutHints, type Hint } from '../../../src/features/local-cluster/cli/hint-layout.ts'
 
 const listHints = (flag: string): Hint[] => [

@@ -31,7 +31,7 @@ import { findRequiredApi, startCluster } from '../../../src/features/local-clust
 import { listLocalAgents } from '../../../src/cli/client/local-agents.ts'
 import { resolveTargetUrl } from '../../../src/cli/client/target.ts'
 import { watchCluster } from '../../../src/cli/layout/cluster-watcher.ts'
-import { createAdvice, toApiStep } from '../../../src/base/advice.ts'
+import { createAdvice, toApiStep } from '../../../src/base/text/advice.ts'
 import { buildProgram } from '../../../src/cli/program.ts'
 import { discardFailedAgent } from '../../../src/features/local-cluster/cli/discard.ts'
 import { waitForOwnership } from '../../../src/features/local-cluster/cli/join-wait.ts'

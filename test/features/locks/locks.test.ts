@@ -7,7 +7,7 @@ import { AgentLocks } from '../../../src/features/locks/agent/locks.ts'
 import { until } from '../../harness/until.ts'
 import { FakeVoters, fakeHolder } from './fake-voters.ts'
 import { advanceUntil, advanceUntilSettled, withFakeTimers } from '../../harness/fake-timers.ts'
-import { manualStep } from '../../../src/base/advice.ts'
+import { manualStep } from '../../../src/base/text/advice.ts'
 
 let voters = new FakeVoters()
 let locks = new AgentLocks(voters)

@@ -3,7 +3,7 @@
  * rendering.
  */
 import { describe, expect, test } from '@jest/globals'
-import { formatBytes, formatSeconds } from '../../../src/base/quantity.ts'
+import { formatBytes, formatSeconds } from '../../../src/base/text/quantity.ts'
 import { renderPlanPage } from '../../../src/features/planner/core/plan-report.ts'
 import { drawPlan } from '../../../src/features/planner/core/plan-diagram.ts'
 import { sumMovements, createPlacement, planChange, type Plan } from '../../../src/ring/plan.ts'

@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import { Readable } from 'node:stream'
 import { Random } from '../../../src/base/random.ts'
 import { formatRing } from '../../../src/cli/layout/ring.ts'
-import type { RingResponse } from '../../../src/client/response-schemas.ts'
+import type { RingResponse } from '../../../src/client/api/response-schemas.ts'
 import { buildProgram } from '../../../src/cli/program.ts'
 import { importRingJson } from '../../../src/features/planner/cli/agent-formats.ts'
 import {

@@ -7,7 +7,7 @@ import { injectFault, type Fault } from '../../../simulations/engine/fault.ts'
 import type { VirtualHost } from '../../../simulations/engine/host.ts'
 import { World } from '../../../simulations/engine/world.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
-import { getOrCompute } from '../../../src/base/cache.ts'
+import { getOrCompute } from '../../../src/base/collections/cache.ts'
 import type { Millis } from '../../../src/base/machine.ts'
 import {
   SERVICES_METADATA_KEY,

@@ -1,7 +1,15 @@
 /** Tests the gossip encoding of services, and that older agents can still read it. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { choice, decodePrefix, list, pair, struct, text, u16 } from '../../../src/base/codec.ts'
+import {
+  choice,
+  decodePrefix,
+  list,
+  pair,
+  struct,
+  text,
+  u16,
+} from '../../../src/base/wire/codec.ts'
 import {
   canPublishServices,
   decodeServices,

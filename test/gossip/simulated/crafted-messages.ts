@@ -1,5 +1,5 @@
 /** Encodes handcrafted gossip messages, including ones that a correct node would never send. */
-import { Writer } from '../../../src/base/bytes.ts'
+import { Writer } from '../../../src/base/wire/bytes.ts'
 import {
   closeSection,
   openSection,

@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { injectFault } from '../../../simulations/engine/fault.ts'
 import { World } from '../../../simulations/engine/world.ts'
-import { getOrCompute } from '../../../src/base/cache.ts'
+import { getOrCompute } from '../../../src/base/collections/cache.ts'
 import { protocolSettings, type ProtocolSettings } from '../../../src/gossip/protocol-settings.ts'
 import { findEvents, listHostNames, measureDetectionTime, nth } from './cluster-helpers.ts'
 

@@ -1,6 +1,6 @@
 /** Pins the protocol parameters that depend on cluster size, for clusters of 2 to 12 nodes. */
 import { describe, expect, test } from '@jest/globals'
-import { Writer } from '../../../src/base/bytes.ts'
+import { Writer } from '../../../src/base/wire/bytes.ts'
 import { decodeGossipMessage } from '../../../src/gossip/wire/codec.ts'
 import { countHashRings } from '../../../src/gossip/probes/monitored-peers.ts'
 import { RUMOR_CONTENT, RumorQueue } from '../../../src/gossip/dissemination/rumors.ts'

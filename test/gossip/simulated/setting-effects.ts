@@ -5,7 +5,7 @@
 import { injectFault, type Fault } from '../../../simulations/engine/fault.ts'
 import type { SentMessage } from '../../../simulations/engine/network.ts'
 import { World } from '../../../simulations/engine/world.ts'
-import { getOrCompute } from '../../../src/base/cache.ts'
+import { getOrCompute } from '../../../src/base/collections/cache.ts'
 import { MAX_RECEIVED_FRAME_BYTES } from '../../../src/gossip/dissemination/message-sender.ts'
 import type { ProtocolSettings } from '../../../src/gossip/protocol-settings.ts'
 import { decodeGossipMessage } from '../../../src/gossip/wire/codec.ts'

@@ -5,7 +5,7 @@ import { resolveScenario } from '../../../simulations/command/library/resolve.ts
 import { formatParameter, getParameterUnit } from '../../../simulations/command/parameters.ts'
 import { namedScenarios } from '../../../simulations/scenarios/built-in/catalogue.ts'
 import { findUnit, formatQuantity } from '../../../simulations/engine/units.ts'
-import { parseQuantity } from '../../../src/base/quantity.ts'
+import { parseQuantity } from '../../../src/base/text/quantity.ts'
 import { runCli } from '../../../src/cli/run.ts'
 import { FakeContext } from '../../cli/fake-context.ts'
 

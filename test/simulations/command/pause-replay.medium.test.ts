@@ -8,7 +8,7 @@ import type { Sweep } from '../../../simulations/command/sweep/plan.ts'
 import { parseSeeds } from '../../../simulations/command/sweep/seeds.ts'
 import { DEFAULT_VARIANT } from '../../../simulations/protocols/configurations.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
-import type { HistoryResponse } from '../../../src/client/history-schemas.ts'
+import type { HistoryResponse } from '../../../src/client/api/history-schemas.ts'
 import { FakeContext } from '../../cli/fake-context.ts'
 
 type Item = HistoryResponse['items'][number]

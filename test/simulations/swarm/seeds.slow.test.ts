@@ -15,7 +15,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { getOrCompute } from '../../../src/base/cache.ts'
+import { getOrCompute } from '../../../src/base/collections/cache.ts'
 import { WorkerPool } from '../../../simulations/command/worker-pool.ts'
 import type {
   SwarmKind,

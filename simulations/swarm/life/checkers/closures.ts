@@ -5,7 +5,7 @@
  */
 import { Session, type Runtime } from 'node:inspector'
 import { assertDefined } from '../../../../src/base/assert.ts'
-import { getOrCompute } from '../../../../src/base/cache.ts'
+import { getOrCompute } from '../../../../src/base/collections/cache.ts'
 
 /** A scope as the debugger presents it, such as `Closure (createLog)`. */
 interface DebuggerScope {

@@ -1,6 +1,6 @@
 /** Limits the lines that one cause puts into the log of one process. */
 import type { LogLevel } from '../../../../src/agent/events/event-types.ts'
-import { getOrCompute } from '../../../../src/base/cache.ts'
+import { getOrCompute } from '../../../../src/base/collections/cache.ts'
 import type { VirtualHost } from '../../../engine/host.ts'
 import type { Cause } from './causes.ts'
 

@@ -1,6 +1,6 @@
 /** Measures all that an agent holds in memory and on its disk, without a list of it. */
 import { getEventListeners } from 'node:events'
-import { BoundedMap } from '../../../../src/base/bounded-map.ts'
+import { BoundedMap } from '../../../../src/base/collections/bounded-map.ts'
 import type { VirtualHost } from '../../../engine/host.ts'
 import type { ClosureReader } from './closures.ts'
 

@@ -1,6 +1,6 @@
 /** Checks the guarantee of channels against the messages that the instances send and receive. */
 import { at } from '../../../../src/base/assert.ts'
-import { getOrCompute } from '../../../../src/base/cache.ts'
+import { getOrCompute } from '../../../../src/base/collections/cache.ts'
 import type { HostId } from '../../../../src/gossip/identity.ts'
 import type { RingChecks } from '../checkers/ring-checks.ts'
 import type { ApplicationProcess } from './process.ts'

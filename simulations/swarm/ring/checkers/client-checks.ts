@@ -3,7 +3,7 @@
  * against them.
  */
 import { assertDefined } from '../../../../src/base/assert.ts'
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../src/base/settings/consistency-level.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import { encodeUtf8 } from '../../../../src/base/utf8.ts'
 import { includesReplica, getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.ts'

@@ -1,5 +1,5 @@
 /** Checks that reads and snapshots return every acknowledged row once the faults have ended. */
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../src/base/settings/consistency-level.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import { HOLD_TIMEOUT_MS } from '../../../../src/features/kv/core/streaming/snapshot-barrier.ts'
 import { RoundTrips } from '../../../checkers/round-trips.ts'

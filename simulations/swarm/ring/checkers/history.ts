@@ -3,9 +3,9 @@
  * decide. `OperationHistory` checks linearizability. Versions are compared as bytes, which sort by
  * timestamp.
  */
-import { compareBytes } from '../../../../src/base/byte-order.ts'
-import { getOrCompute } from '../../../../src/base/cache.ts'
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
+import { getOrCompute } from '../../../../src/base/collections/cache.ts'
+import type { ConsistencyLevel } from '../../../../src/base/settings/consistency-level.ts'
 import { compareTimestamps, isWritten } from '../../../../src/features/kv/core/store/row-fence.ts'
 import {
   isTombstoneVersion,

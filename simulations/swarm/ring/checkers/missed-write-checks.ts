@@ -10,7 +10,7 @@ import {
 import { decodeRowLocation, encodeRowKey } from '../../../../src/features/kv/core/row.ts'
 import { assertDefined } from '../../../../src/base/assert.ts'
 import { getKeyspaceLabel, type RingRecord } from '../../../../src/cluster/record/record.ts'
-import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
 import { encodeUtf8 } from '../../../../src/base/utf8.ts'
 import type { Hints } from '../../../../src/features/kv/core/repair/hints.ts'
 import type { HostId } from '../../../../src/gossip/identity.ts'

@@ -3,7 +3,7 @@
  * knows nothing of timestamps. Linearizability holds only among operations whose quorums overlap,
  * so the history of a key is checked once for each quorum scope.
  */
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../src/base/settings/consistency-level.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import {
   findLinearizabilityViolation,

@@ -9,7 +9,7 @@
  *   succeed.
  */
 import { assertDefined } from '../../../../src/base/assert.ts'
-import { getOrCompute } from '../../../../src/base/cache.ts'
+import { getOrCompute } from '../../../../src/base/collections/cache.ts'
 import { encodeUtf8 } from '../../../../src/base/utf8.ts'
 import {
   getReplicaPlan,

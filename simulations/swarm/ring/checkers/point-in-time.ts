@@ -2,7 +2,7 @@
  * Checks that a snapshot shows one point in time: with any write, it has every write that a quorum
  * had acknowledged before that one began. A value that a client moves between keys is one such pair.
  */
-import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import { decodeClientValue } from '../keyspace.ts'
 import type { ClientHistory } from './history.ts'

@@ -8,7 +8,7 @@
  * - own place: a node with an empty disk replaces its predecessor instead of joining beside it.
  * - policies: every automatic policy finishes once the faults have ended.
  */
-import { memoize } from '../../../../src/base/cache.ts'
+import { memoize } from '../../../../src/base/collections/cache.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import { parseClusterSettings } from '../../../../src/cluster/cluster-settings.ts'
 import { getTokenRing } from '../../../../src/cluster/plan/layout.ts'

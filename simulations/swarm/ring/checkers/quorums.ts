@@ -2,7 +2,7 @@
  * The quorum rules of the manual. The checkers do not import the product's versions, because a
  * mistake in those would then change the verdict together with the behaviour.
  */
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../src/base/settings/consistency-level.ts'
 
 /** The smallest number that is more than half of `count`. */
 export function majority(count: number): number {

@@ -12,8 +12,8 @@
  *
  * A recovery starts a second chain. The lost nodes may continue the first, which must stay a chain.
  */
-import { compareBytes } from '../../../../src/base/byte-order.ts'
-import { getOrCompute } from '../../../../src/base/cache.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
+import { getOrCompute } from '../../../../src/base/collections/cache.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import {
   restoreRing,

@@ -2,7 +2,7 @@
  * Checks the rows on the replicas' disks: that missed writes are reported and delivered, that purge
  * watermarks are safe, and that repair loses nothing.
  */
-import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import type { RingRecord } from '../../../../src/cluster/record/record.ts'
 import type { VirtualHost } from '../../../engine/host.ts'

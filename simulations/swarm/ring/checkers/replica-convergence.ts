@@ -3,8 +3,8 @@
  * are two exceptions: rows with a far-future timestamp are not repaired until that time, and
  * tombstones of fenced rows are retained.
  */
-import { compareBytes } from '../../../../src/base/byte-order.ts'
-import { getOrCompute, memoize } from '../../../../src/base/cache.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
+import { getOrCompute, memoize } from '../../../../src/base/collections/cache.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import { getWatermarkTime } from '../../../../src/features/kv/core/store/write-rules.ts'
 import {

@@ -3,7 +3,7 @@
  * because the checks query them often and they depend only on the replica's immutable ring records.
  */
 import { assertDefined } from '../../../../src/base/assert.ts'
-import { getOrCompute } from '../../../../src/base/cache.ts'
+import { getOrCompute } from '../../../../src/base/collections/cache.ts'
 import {
   hasPlanChangedSince,
   checkEpochFence,

@@ -3,7 +3,7 @@
  * a store is up to date.
  */
 import { assertDefined } from '../../../../src/base/assert.ts'
-import { getOrCompute } from '../../../../src/base/cache.ts'
+import { getOrCompute } from '../../../../src/base/collections/cache.ts'
 import { getWatermarkTime } from '../../../../src/features/kv/core/store/write-rules.ts'
 import { getReplicaPlan } from '../../../../src/cluster/plan/replica-plan.ts'
 import { decodeRowLocation } from '../../../../src/features/kv/core/row.ts'

@@ -3,7 +3,7 @@
  * new replica must have every row that all old ones have held unchanged since it began. Quorum reads
  * do not show this, because the replicas that stay can answer them.
  */
-import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
 import { getMovePlacements } from '../../../../src/cluster/plan/affected-ranges.ts'
 import {
   getKeyspaceLabel,

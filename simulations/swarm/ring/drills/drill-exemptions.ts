@@ -1,5 +1,5 @@
 /** The documented limits that a drill can meet. Each function returns its exemption, if that applies. */
-import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import type { RingRecord } from '../../../../src/cluster/record/record.ts'
 import { decodeRowVersion, decodeVersionMillis } from '../../../../src/features/kv/core/version.ts'

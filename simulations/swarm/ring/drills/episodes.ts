@@ -1,5 +1,5 @@
 /** Situations in which acknowledged writes, or all knowledge of who lacks them, are out of reach. */
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../src/base/settings/consistency-level.ts'
 import type { VirtualHost } from '../../../engine/host.ts'
 import { performAction } from '../ring-scenario.ts'
 import { GOSSIP_SPREAD_MS } from './agent-verdicts.ts'

@@ -1,5 +1,5 @@
 /** Finds out what works in a cluster by trying it, as its clients and its operator would. */
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../src/base/settings/consistency-level.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import type { Random } from '../../../../src/base/random.ts'
 import { getTokenRing } from '../../../../src/cluster/plan/layout.ts'

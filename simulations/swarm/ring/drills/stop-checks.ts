@@ -3,7 +3,7 @@
  * ring change, or quorum request for a writable row fails for lack of the stopped nodes. Only what
  * clients see decides: what worked before, what fails without the nodes, and what works once they are back.
  */
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../src/base/settings/consistency-level.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import type { Random } from '../../../../src/base/random.ts'
 import { getTokenRing } from '../../../../src/cluster/plan/layout.ts'

@@ -3,7 +3,7 @@
  * inspects the world only to evaluate the condition of a step: whether a node is running or was
  * removed, its disk is lost, or a change is still wanted.
  */
-import { getStepCommand, type AdvisedStep } from '../../../../src/base/advice.ts'
+import { getStepCommand, type AdvisedStep } from '../../../../src/base/text/advice.ts'
 import { assertDefined } from '../../../../src/base/assert.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import { recoverRing } from '../../../../src/cluster/changes/recovery/recovery.ts'

@@ -4,7 +4,7 @@
  * `ClientChecks` checks the responses.
  */
 import { assertDefined } from '../../../../src/base/assert.ts'
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../src/base/settings/consistency-level.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import type { Random } from '../../../../src/base/random.ts'
 import { encodeUtf8 } from '../../../../src/base/utf8.ts'

@@ -1,5 +1,5 @@
 /** Frames the messages of `VirtualRpc`, which share streams with gossip and consensus. */
-import { Writer } from '../../../../src/base/bytes.ts'
+import { Writer } from '../../../../src/base/wire/bytes.ts'
 
 /** No gossip or consensus message starts with its first byte. */
 const DATA_FRAME_HEADER = Uint8Array.of(0x44, 2, 0)

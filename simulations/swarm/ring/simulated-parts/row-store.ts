@@ -4,7 +4,7 @@
  */
 import type { StaleDiskMarker } from '../../../../src/agent/disk/rows-directory.ts'
 import { assertDefined } from '../../../../src/base/assert.ts'
-import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import type { StoreState } from '../../../../src/base/store-status.ts'
 import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.ts'

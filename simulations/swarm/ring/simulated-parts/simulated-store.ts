@@ -3,7 +3,7 @@
  * disk and network, and shows the checks what that library does.
  */
 import { assertDefined } from '../../../../src/base/assert.ts'
-import { getOrCompute } from '../../../../src/base/cache.ts'
+import { getOrCompute } from '../../../../src/base/collections/cache.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import type { Random } from '../../../../src/base/random.ts'
 import type { Entry } from '../../../../src/base/storage.ts'

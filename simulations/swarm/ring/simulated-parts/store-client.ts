@@ -4,7 +4,7 @@
  * and from the disks.
  */
 import { assertDefined } from '../../../../src/base/assert.ts'
-import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import type { ScheduleTimer } from '../../../../src/base/timers.ts'
 import { readUtf8 } from '../../../../src/base/utf8.ts'

@@ -3,8 +3,8 @@
  * control. As in an agent, calls to a node share one connection per lane. An ordered lane does not
  * wait for a replaced connection, so the order of channels must not rest on that.
  */
-import { Reader } from '../../../../src/base/bytes.ts'
-import { getOrCompute } from '../../../../src/base/cache.ts'
+import { Reader } from '../../../../src/base/wire/bytes.ts'
+import { getOrCompute } from '../../../../src/base/collections/cache.ts'
 import type { LinkObserver } from '../../../../src/base/link-observer.ts'
 import type { Address, Millis } from '../../../../src/base/machine.ts'
 import {

@@ -5,7 +5,7 @@
 import * as v from 'valibot'
 import { createMovesReport } from '../../../../src/agent/api/responses/moves-report.ts'
 import { toRecordJson } from '../../../../src/agent/api/record-stream.ts'
-import { changeSchemas } from '../../../../src/client/change-schemas.ts'
+import { changeSchemas } from '../../../../src/client/api/change-schemas.ts'
 import { ChangeTracker } from '../../../../src/client/change-tracker.ts'
 import type { Decommission } from '../../../../src/cluster/change-request.ts'
 import { findChangeState } from '../../../../src/reports/change-state.ts'

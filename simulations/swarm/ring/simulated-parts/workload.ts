@@ -1,5 +1,5 @@
 /** The load of the simulated clients, and the random choice of their operations. */
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../src/base/settings/consistency-level.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import type { Random } from '../../../../src/base/random.ts'
 import { MIN_DIGESTED_VERSION_BYTES } from '../../../../src/features/kv/core/requests/digest-reads.ts'

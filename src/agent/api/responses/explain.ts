@@ -1,5 +1,5 @@
 /** `GET /v1/explain/NODE`: the evidence behind a node's liveness status, in order. */
-import { toApiStep } from '../../../base/advice.ts'
+import { toApiStep } from '../../../base/text/advice.ts'
 import type { Evidence, GossipView, ToleratedSilence } from '../../../gossip/view.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import { formatIsoTime } from '../../events/iso-time.ts'

@@ -5,7 +5,7 @@
  * are streaming tasks, `drop` is a cleanup, `intents` are pending change requests, and `frozen`
  * means that the ring has no quorum.
  */
-import { formatSteps, toApiStep, type Advice } from '../../../base/advice.ts'
+import { formatSteps, toApiStep, type Advice } from '../../../base/text/advice.ts'
 import type { Millis, MonotonicMillis } from '../../../base/machine.ts'
 import { findMetadataValue, RING_METADATA_KEY } from '../../../base/metadata-keys.ts'
 import {

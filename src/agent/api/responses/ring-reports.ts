@@ -7,7 +7,7 @@
  */
 import { groupByBuild, isLeftBehind } from '../../../reports/build-info.ts'
 import { describeQuorums, listDownMembers } from '../../../reports/cluster-description.ts'
-import { describeValidRange } from '../../../base/settings.ts'
+import { describeValidRange } from '../../../base/settings/settings.ts'
 import {
   clusterSettings,
   parseClusterSettings,

@@ -3,9 +3,9 @@
  * one keyspace. `?replication=` supplies the replication of a keyspace that is not in the ring
  * record, and `?epoch=` selects a past ring.
  */
-import { formatSteps, toApiStep } from '../../../base/advice.ts'
-import { toSentence } from '../../../base/sentence.ts'
-import { findClosestName } from '../../../base/closest-name.ts'
+import { formatSteps, toApiStep } from '../../../base/text/advice.ts'
+import { toSentence } from '../../../base/text/sentence.ts'
+import { findClosestName } from '../../../base/text/closest-name.ts'
 import { encodeUtf8 } from '../../../base/utf8.ts'
 import { adviseOnDownMembers } from '../../../reports/outage.ts'
 import { createEndpointsReport, listKeyReplicas } from '../../../reports/endpoints.ts'

@@ -1,5 +1,5 @@
 /** `GET /v1/drain`, which asks whether this node can stop, and the routes that stop it. */
-import { command, msg } from '../../../base/message.ts'
+import { command, msg } from '../../../base/text/message.ts'
 import { findStopObjections, isAlwaysNeeded } from '../../../reports/stop-safety.ts'
 import { errorResponse } from '../error-response.ts'
 import { HttpResponse } from '../http-response.ts'

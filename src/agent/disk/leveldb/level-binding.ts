@@ -1,6 +1,6 @@
 /** Loads classic-level, the binding of LevelDB, and writes batches with it. */
 import type { ClassicLevel } from 'classic-level'
-import { errorMessage } from '../../../base/error-details.ts'
+import { errorMessage } from '../../../base/text/error-details.ts'
 import type { Change } from '../../../base/storage.ts'
 import { OperatorError } from '../../failure.ts'
 

@@ -2,7 +2,7 @@
  * Decodes the records of LevelDB's write-ahead logs and manifests. LevelDB gives every change the
  * next sequence number. The formats are defined in its write_batch.cc and version_edit.cc.
  */
-import { Reader } from '../../../base/bytes.ts'
+import { Reader } from '../../../base/wire/bytes.ts'
 import type { Change } from '../../../base/storage.ts'
 
 /** A batch stays encoded, because the objects for a whole log of small rows would fill the heap. */

@@ -1,5 +1,5 @@
 /** Translates the failures of a LevelDB database into coded errors with a remedy. */
-import { errorCodes, errorMessage } from '../../../base/error-details.ts'
+import { errorCodes, errorMessage } from '../../../base/text/error-details.ts'
 import { StorageError } from '../../../base/storage.ts'
 import { diagnoseDiskFault, DISK_FAULTS, type DiskFault } from '../disk-fault.ts'
 

@@ -27,7 +27,7 @@ import { openVerified, type ZeroTolerance } from './level-recovery.ts'
 import { PRIVATE_DIRECTORY_MODE } from '../private-files.ts'
 import { DISK_STALL_TIMEOUT_MS } from '../state-store.ts'
 import { WriteHolds } from './write-holds.ts'
-import type { OptionNames } from '../../../base/option-names.ts'
+import type { OptionNames } from '../../../base/settings/option-names.ts'
 
 /** Limits for memory and disk, and callbacks for failures. The field names are public. */
 export interface LevelOptions extends ZeroTolerance {

@@ -9,7 +9,7 @@
  */
 import { mkdir, realpath, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { errorCodes } from '../../../base/error-details.ts'
+import { errorCodes } from '../../../base/text/error-details.ts'
 import type { LevelClass } from './level-binding.ts'
 import { openPrivately } from './level-descriptors.ts'
 import { toStorageError } from './level-errors.ts'

@@ -9,7 +9,7 @@
  * 5. Delete the kept logs. After a failure or a crash, the next open continues with them.
  */
 import { readdir } from 'node:fs/promises'
-import { compareBytes } from '../../../base/byte-order.ts'
+import { compareBytes } from '../../../base/wire/byte-order.ts'
 import type { Change } from '../../../base/storage.ts'
 import type { CommitCount, CommitCounter } from './commit-counter.ts'
 import { LEGACY_COUNTER_FILE } from './legacy-counter.ts'

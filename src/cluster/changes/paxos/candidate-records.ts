@@ -5,7 +5,7 @@
  * Byzantine faults are out of scope.
  */
 import { assert } from '../../../base/assert.ts'
-import { BoundedMap } from '../../../base/bounded-map.ts'
+import { BoundedMap } from '../../../base/collections/bounded-map.ts'
 import type { Millis } from '../../../base/machine.ts'
 import { RetryTimer, RETRY_SLOWDOWN_FACTOR } from '../../../base/timers.ts'
 import type { HostId } from '../../../gossip/identity.ts'

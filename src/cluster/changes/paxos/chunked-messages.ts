@@ -8,7 +8,7 @@
  * Nothing is retried here. The protocol that sent the message repeats it after a timeout, possibly
  * from another node, and a stalled transfer of the same body then resumes where it stopped.
  */
-import { BoundedMap } from '../../../base/bounded-map.ts'
+import { BoundedMap } from '../../../base/collections/bounded-map.ts'
 import type { Address, Millis } from '../../../base/machine.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import { digestHex, type RecordDigest } from '../../record/digest.ts'

@@ -3,10 +3,10 @@
  * do not fit on a disk. An operator's change goes ahead with a warning. An automatic one does not
  * start, because no operator would read that warning.
  */
-import { BoundedMap } from '../../../base/bounded-map.ts'
-import { getOrCompute } from '../../../base/cache.ts'
-import { compareNatural } from '../../../base/natural-order.ts'
-import { formatBytes, formatCount } from '../../../base/quantity.ts'
+import { BoundedMap } from '../../../base/collections/bounded-map.ts'
+import { getOrCompute } from '../../../base/collections/cache.ts'
+import { compareNatural } from '../../../base/text/natural-order.ts'
+import { formatBytes, formatCount } from '../../../base/text/quantity.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import { createChangeRequest, NO_AUTHOR, type RingChange } from '../../change-request.ts'
 import { listReplicaCounts } from '../../plan/layout.ts'

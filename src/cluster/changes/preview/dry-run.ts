@@ -1,6 +1,6 @@
 /** Computes the figures of a dry run: the resulting ownership, and the data to be streamed. */
 import { at } from '../../../base/assert.ts'
-import { getOrCompute } from '../../../base/cache.ts'
+import { getOrCompute } from '../../../base/collections/cache.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import { getPlacement, type Placement } from '../../../ring/placement.ts'
 import { aggregateFlows, buildNodePlans, mergeFlows, type Flow } from '../../../ring/plan.ts'

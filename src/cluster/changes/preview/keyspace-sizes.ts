@@ -1,6 +1,6 @@
 /** Estimates the size of each keyspace from the loads that the nodes gossip. */
 import { at } from '../../../base/assert.ts'
-import { memoize } from '../../../base/cache.ts'
+import { memoize } from '../../../base/collections/cache.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import { getOwnership } from '../../../ring/ownership.ts'
 import type { Placement } from '../../../ring/placement.ts'

@@ -2,8 +2,8 @@
  * Removals and replacements of dead nodes can each need the other's nodes to stream, and would then
  * wait for each other forever. Only one removal of all those nodes can complete.
  */
-import type { AdvisedStep } from '../../../base/advice.ts'
-import { sortUnique } from '../../../base/sort-unique.ts'
+import type { AdvisedStep } from '../../../base/text/advice.ts'
+import { sortUnique } from '../../../base/collections/sort-unique.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import {
   createChangeRequest,

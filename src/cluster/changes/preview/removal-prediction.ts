@@ -3,7 +3,7 @@
  * queued behind a movement that needs its nodes, the planner only defers it. The voters roll that
  * movement back to make way, which must not happen for a request that is then rejected.
  */
-import { getOrCompute } from '../../../base/cache.ts'
+import { getOrCompute } from '../../../base/collections/cache.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import { getRemovedHosts, type ChangeRequest } from '../../change-request.ts'
 import { planRemoval, planReplacement } from '../../plan/membership.ts'

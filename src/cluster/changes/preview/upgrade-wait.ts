@@ -4,7 +4,7 @@
  * such requests have started, and their nodes have reported the level that they support now. A node
  * that asks to join by itself repeats its request with its present level.
  */
-import { createAdvice } from '../../../base/advice.ts'
+import { createAdvice } from '../../../base/text/advice.ts'
 import { BUILD_METADATA_KEY } from '../../../base/metadata-keys.ts'
 import {
   describeChange,

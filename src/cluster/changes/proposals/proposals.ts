@@ -12,9 +12,9 @@
  * the result, or when a report asks why a change is blocked. A costly batch of joins first gets its
  * tokens in short steps (`allocation-scheduler.ts`).
  */
-import { createAdvice } from '../../../base/advice.ts'
+import { createAdvice } from '../../../base/text/advice.ts'
 import { assert } from '../../../base/assert.ts'
-import { getOrCompute } from '../../../base/cache.ts'
+import { getOrCompute } from '../../../base/collections/cache.ts'
 import { NEVER, type Millis } from '../../../base/machine.ts'
 import type { Random } from '../../../base/random.ts'
 import { getBackoffFactor } from '../../../base/timers.ts'

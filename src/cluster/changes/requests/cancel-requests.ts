@@ -12,7 +12,7 @@
  * A record's `settled` lists its recent
  * decisions, back to the epoch `horizon`.
  */
-import { memoize } from '../../../base/cache.ts'
+import { memoize } from '../../../base/collections/cache.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import {
   ANY_EPOCH,

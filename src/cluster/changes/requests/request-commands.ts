@@ -1,5 +1,5 @@
 /** Handles an operator's commands: submitting a ring change, and cancelling one. */
-import type { AdvisedStep } from '../../../base/advice.ts'
+import type { AdvisedStep } from '../../../base/text/advice.ts'
 import type { Millis } from '../../../base/machine.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import {

@@ -4,7 +4,7 @@
  * A record's `settled` lists its recent
  * decisions, back to the epoch `horizon`.
  */
-import { memoize } from '../../../base/cache.ts'
+import { memoize } from '../../../base/collections/cache.ts'
 import {
   createChangeRequest,
   getRemovedHosts,

@@ -2,7 +2,7 @@
  * Decides which members autoReplace may remove, and when it takes a removal back. The countdowns,
  * the voters' rule and the doctor all use these functions.
  */
-import { memoize } from '../../../base/cache.ts'
+import { memoize } from '../../../base/collections/cache.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import {
   createChangeRequest,

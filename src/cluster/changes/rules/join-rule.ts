@@ -5,8 +5,8 @@
  */
 import { isIpReference } from '../../../base/address.ts'
 import { findMatchingNodes } from '../../../gossip/member-status.ts'
-import { command, joinMessages, msg, setting } from '../../../base/message.ts'
-import { manualStep, type AdvisedRejection } from '../../../base/advice.ts'
+import { command, joinMessages, msg, setting } from '../../../base/text/message.ts'
+import { manualStep, type AdvisedRejection } from '../../../base/text/advice.ts'
 import { NEVER, type Millis } from '../../../base/machine.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import { entersRing } from '../../../gossip/role.ts'

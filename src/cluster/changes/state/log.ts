@@ -3,7 +3,7 @@
  * being written. A node applies and advertises a record only once it is on disk. Each record
  * contains the digest of its parent (the previous record), so received records can be verified.
  */
-import { countItemsThatFit } from '../../../base/batch-size.ts'
+import { countItemsThatFit } from '../../../base/wire/batch-size.ts'
 import { assert } from '../../../base/assert.ts'
 import { historyKey, ringKeys, type RestoredRing } from '../wire/durable-ring.ts'
 import { getClusterId } from '../../record/record.ts'

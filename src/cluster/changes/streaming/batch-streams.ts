@@ -13,7 +13,7 @@
 import { rangeContains, type Range } from '../../../ring/range.ts'
 import { diffPlacements } from '../../../ring/transfer.ts'
 import { getMovePlacements } from '../../plan/affected-ranges.ts'
-import { sortUnique } from '../../../base/sort-unique.ts'
+import { sortUnique } from '../../../base/collections/sort-unique.ts'
 import { withMembers } from '../../plan/move-effects.ts'
 import { getBatchKind, listStreamIds, listWithdrawalEpochs } from '../../record/batch.ts'
 import { getKeyspaceLabel, type Move, type RingRecord } from '../../record/record.ts'

@@ -2,7 +2,7 @@
  * Merges the progress reports that a relay or the collector receives, and decides when to pass the
  * result on. See `state/member-groups.ts` for these roles.
  */
-import { BoundedMap } from '../../../base/bounded-map.ts'
+import { BoundedMap } from '../../../base/collections/bounded-map.ts'
 import { NEVER, type Millis } from '../../../base/machine.ts'
 import { mergeProgressRuns, toProgressRuns, type ProgressRuns } from '../wire/progress-summary.ts'
 import type { RecordDigest } from '../../record/digest.ts'

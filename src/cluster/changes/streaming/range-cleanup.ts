@@ -6,7 +6,7 @@
  * - a majority of the voters is up, since a partitioned node may have missed a newer record;
  * - the grace period `cleanupDelay` has passed since then.
  */
-import { memoize } from '../../../base/cache.ts'
+import { memoize } from '../../../base/collections/cache.ts'
 import { NEVER, type Millis } from '../../../base/machine.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import { getPlacement, listReplicatedPositions } from '../../../ring/placement.ts'

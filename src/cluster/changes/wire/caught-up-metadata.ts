@@ -3,7 +3,7 @@
  * node's generation, so a restart invalidates it. Reads then try the node last, until it has caught
  * up and published the new generation.
  */
-import { decodePrefix, encodeToBytes, varint } from '../../../base/codec.ts'
+import { decodePrefix, encodeToBytes, varint } from '../../../base/wire/codec.ts'
 
 export function encodeCaughtUpGeneration(generation: number): Uint8Array {
   return encodeToBytes(varint, generation, 8)

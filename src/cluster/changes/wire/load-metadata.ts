@@ -4,7 +4,14 @@
  * Republished only after a change of more than 10 %, or after a cleanup.
  */
 import { LOAD_METADATA_KEY, findMetadataValue } from '../../../base/metadata-keys.ts'
-import { decodePrefix, encodeToBytes, list, pair, u32, roundedVarint } from '../../../base/codec.ts'
+import {
+  decodePrefix,
+  encodeToBytes,
+  list,
+  pair,
+  u32,
+  roundedVarint,
+} from '../../../base/wire/codec.ts'
 import { encodeUtf8 } from '../../../base/utf8.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import type { MemberView } from '../../../gossip/view.ts'

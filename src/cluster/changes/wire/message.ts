@@ -31,7 +31,7 @@ import {
   u32,
   union,
   type Infer,
-} from '../../../base/codec.ts'
+} from '../../../base/wire/codec.ts'
 import type { Address } from '../../../base/machine.ts'
 import { PlannerInputs } from '../../plan/plan.ts'
 import { ProgressRuns } from './progress-summary.ts'

@@ -6,9 +6,9 @@
  * A summary only ever adds to what a member has gossiped itself, and only with what that member
  * has reported after persisting it.
  */
-import { partitionPoint } from '../../../base/binary-search.ts'
-import { memoize } from '../../../base/cache.ts'
-import { checked, decodePrefix, list, pair, struct, type Infer } from '../../../base/codec.ts'
+import { partitionPoint } from '../../../base/collections/binary-search.ts'
+import { memoize } from '../../../base/collections/cache.ts'
+import { checked, decodePrefix, list, pair, struct, type Infer } from '../../../base/wire/codec.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import { getAffectedReplicas } from '../../plan/affected-ranges.ts'
 import { getLastStreamId } from '../../record/batch.ts'

@@ -3,7 +3,7 @@
  * requests, and the movements that it has finished streaming. If this metadata is lost, changes
  * take longer, but safety does not depend on it.
  */
-import { memoize } from '../../../base/cache.ts'
+import { memoize } from '../../../base/collections/cache.ts'
 import {
   decodePrefix,
   checked,
@@ -15,7 +15,7 @@ import {
   u32,
   withWriter,
   type Infer,
-} from '../../../base/codec.ts'
+} from '../../../base/wire/codec.ts'
 import { digestHex, NO_DIGEST } from '../../record/digest.ts'
 import { encodeOrThrow, count, digest, name } from '../../record/fields.ts'
 

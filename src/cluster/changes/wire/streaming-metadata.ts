@@ -2,7 +2,7 @@
  * Gossip metadata in which a node publishes its streaming progress, so that every agent can display
  * it.
  */
-import { msg, setting, type MessageText } from '../../../base/message.ts'
+import { msg, setting, type MessageText } from '../../../base/text/message.ts'
 import { isLiveMember } from '../../../gossip/member-status.ts'
 import {
   STORE_KIND_METADATA_KEY,
@@ -22,7 +22,7 @@ import {
   roundedVarint,
   type Codec,
   type Infer,
-} from '../../../base/codec.ts'
+} from '../../../base/wire/codec.ts'
 import { readUtf8 } from '../../../base/utf8.ts'
 import type { GossipView } from '../../../gossip/view.ts'
 import type { HostId } from '../../../gossip/identity.ts'

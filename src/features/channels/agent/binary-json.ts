@@ -2,8 +2,8 @@
  * Encodes a value as JSON followed by its binary parts unchanged, because socket.io messages often
  * mix both.
  */
-import { decodePrefix, blob, encodeToBytes, list, struct } from '../../../base/codec.ts'
-import { tryParseJson } from '../../../base/json.ts'
+import { decodePrefix, blob, encodeToBytes, list, struct } from '../../../base/wire/codec.ts'
+import { tryParseJson } from '../../../base/wire/json.ts'
 
 /**
  * Starts a placeholder, which continues with the index of a binary part. A real string with this

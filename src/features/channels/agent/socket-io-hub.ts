@@ -8,7 +8,7 @@
 import { MessageType, type ClusterMessage } from 'socket.io-adapter'
 import * as v from 'valibot'
 import type { AgentCore } from '../../../agent/agent-interface.ts'
-import { errorMessage } from '../../../base/error-details.ts'
+import { errorMessage } from '../../../base/text/error-details.ts'
 import type { Millis } from '../../../base/machine.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import type { ChannelsFacade } from '../index.ts'

@@ -2,9 +2,9 @@
  * Describes the six steps of a ring change, for the live view and the dashboard. In a small cluster,
  * a step's title and text together fit 80 columns.
  */
-import { decodeChangeLabel, toNounPhrase } from '../../../base/change-labels.ts'
-import { formatList } from '../../../base/format-list.ts'
-import { formatSeconds } from '../../../base/quantity.ts'
+import { decodeChangeLabel, toNounPhrase } from '../../../base/text/change-labels.ts'
+import { formatList } from '../../../base/text/format-list.ts'
+import { formatSeconds } from '../../../base/text/quantity.ts'
 import { formatShare, getShownShare } from '../../../cli/layout/ownership.ts'
 import { REBALANCE_STEPS } from '../core/rebalance-steps.ts'
 import { hasGained, hasHandedOver, type ChangeSteps, type OwnershipChange } from './change-steps.ts'

@@ -3,9 +3,9 @@
  * agent. Nothing is inferred: a step for which no report has evidence stays unobserved. The live
  * view and the dashboard both use it.
  */
-import { decodeChangeLabel } from '../../../base/change-labels.ts'
+import { decodeChangeLabel } from '../../../base/text/change-labels.ts'
 import { getShownShare } from '../../../cli/layout/ownership.ts'
-import type { MovesResponse } from '../../../client/change-schemas.ts'
+import type { MovesResponse } from '../../../client/api/change-schemas.ts'
 import type { ClusterStatus, NodeStatus } from '../../../reports/status.ts'
 
 type EpochVotes = NonNullable<MovesResponse['votes']>[number]

@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto'
 import { link, readFile, rename, rm, stat, utimes } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { errorCodes } from '../../../base/error-details.ts'
+import { errorCodes } from '../../../base/text/error-details.ts'
 import { createNewFile } from '../../../cli/text-files.ts'
 
 const POLL_INTERVAL_MS = 25

@@ -1,5 +1,5 @@
 /** The output of `murmur doctor`: for each problem its causes, impact, steps and runbook link. */
-import type { DoctorResponse } from '../../../client/change-schemas.ts'
+import type { DoctorResponse } from '../../../client/api/change-schemas.ts'
 import { summarizeImpact } from '../core/diagnosis/impact.ts'
 import { describeFailures } from '../core/diagnosis/single-failures.ts'
 import { wrapParagraph } from '../../../cli/terminal/clip.ts'

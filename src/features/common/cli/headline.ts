@@ -1,17 +1,17 @@
 /**
  * The state of the cluster for `murmur top` and the dashboard: main problem and fault tolerance.
  */
-import { SAFE_STOP_COMMAND } from '../../../base/advice.ts'
-import { formatCount } from '../../../base/quantity.ts'
-import { formatList } from '../../../base/format-list.ts'
+import { SAFE_STOP_COMMAND } from '../../../base/text/advice.ts'
+import { formatCount } from '../../../base/text/quantity.ts'
+import { formatList } from '../../../base/text/format-list.ts'
 import {
   command,
   msg,
   renderMessage,
   type MessageStyle,
   type MessageText,
-} from '../../../base/message.ts'
-import type { DoctorResponse, MovesResponse } from '../../../client/change-schemas.ts'
+} from '../../../base/text/message.ts'
+import type { DoctorResponse, MovesResponse } from '../../../client/api/change-schemas.ts'
 import { formatNameList } from '../../../cli/layout/names.ts'
 import { withVerb } from '../../../reports/findings/definition.ts'
 import { summarizeImpact } from '../core/diagnosis/impact.ts'

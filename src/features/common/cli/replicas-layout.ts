@@ -1,6 +1,6 @@
 /** Formats each replica's version of a row, for `murmur kv replicas` and the dashboard. */
-import { truncateText, escapeText } from '../../../base/escape-text.ts'
-import type { ReplicasResponse } from '../../../client/row-schemas.ts'
+import { truncateText, escapeText } from '../../../base/text/escape-text.ts'
+import type { ReplicasResponse } from '../../../client/api/row-schemas.ts'
 import { formatTable } from '../../../cli/layout/table.ts'
 import { formatDateTime } from '../../../cli/layout/time.ts'
 

@@ -1,7 +1,7 @@
 /** Helpers for parsing Consul API requests and building their responses and errors. */
-import { tryParseJson } from '../../../base/json.ts'
+import { tryParseJson } from '../../../base/wire/json.ts'
 import type { Millis } from '../../../base/machine.ts'
-import { redactSecrets } from '../../../base/secrets.ts'
+import { redactSecrets } from '../../../base/text/secrets.ts'
 import { HttpResponse } from '../../../agent/api/http-response.ts'
 import { decodePathSegment } from '../../../agent/api/request-validation.ts'
 import { tryParseGoDuration } from './duration.ts'

@@ -6,7 +6,7 @@ import { formatIsoTime } from '../../../agent/events/iso-time.ts'
 import {
   formatDatabaseName,
   type DatabaseHistoryResponse,
-} from '../../../client/database-schemas.ts'
+} from '../../../client/api/database-schemas.ts'
 import { getNodeName } from '../../../cluster/record/record.ts'
 import { LockError } from '../../locks/agent/lock-error.ts'
 import { HttpResponse } from '../../../agent/api/http-response.ts'

@@ -4,7 +4,7 @@
  * one with each change that a blocking query may wait for.
  */
 import * as v from 'valibot'
-import { tryParseJson } from '../../../base/json.ts'
+import { tryParseJson } from '../../../base/wire/json.ts'
 
 const entrySchema = v.object({
   /** In base64, as Consul sends it; null for an empty value. */

@@ -1,6 +1,6 @@
 /** Validates the body and query of a request against the tables in `fields.ts`. */
 import * as v from 'valibot'
-import { tryParseJson } from '../../../base/json.ts'
+import { tryParseJson } from '../../../base/wire/json.ts'
 import { ConsulError, unsupportedError, type ConsulCall } from './call.ts'
 import {
   QUERY_PARAMETERS,

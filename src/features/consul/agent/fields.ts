@@ -5,8 +5,8 @@
  */
 import * as v from 'valibot'
 import type { Millis } from '../../../base/machine.ts'
-import { dictionary } from '../../../client/common-schemas.ts'
-import { requestSchemas } from '../../../client/request-schemas.ts'
+import { dictionary } from '../../../client/api/common-schemas.ts'
+import { requestSchemas } from '../../../client/api/request-schemas.ts'
 import { MAX_SERVICE_TEXT_BYTES } from '../../../reports/metadata/service-codecs.ts'
 import { NANOS_PER_MS, tryParseGoDuration } from './duration.ts'
 

@@ -1,4 +1,4 @@
-import { shellQuote } from '../../../base/shell-quote.ts'
+import { shellQuote } from '../../../base/text/shell-quote.ts'
 
 /**
  * Formats a patronictl command for one database, for use in advice. patronictl reads the namespace

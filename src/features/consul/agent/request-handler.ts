@@ -6,7 +6,7 @@
  * Invalid requests are therefore rejected with 400.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { AccessRole } from '../../../client/route-declaration.ts'
+import type { AccessRole } from '../../../client/api/route-declaration.ts'
 import {
   auditRequest,
   hasMisplacedToken,

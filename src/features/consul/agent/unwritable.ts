@@ -1,7 +1,7 @@
 /** Finds databases that accept no writes, from this agent's last view of Patroni's store. */
 import * as v from 'valibot'
-import { tryParseJson } from '../../../base/json.ts'
-import { command, msg } from '../../../base/message.ts'
+import { tryParseJson } from '../../../base/wire/json.ts'
+import { command, msg } from '../../../base/text/message.ts'
 import { createFinding, type Finding } from '../../../reports/finding.ts'
 import { selectKeys } from './document.ts'
 import { formatPatronictlCommand } from './patronictl.ts'

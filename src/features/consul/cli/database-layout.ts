@@ -2,7 +2,7 @@
 import {
   formatDatabaseName,
   type DatabaseHistoryResponse,
-} from '../../../client/database-schemas.ts'
+} from '../../../client/api/database-schemas.ts'
 import { NO_COLOURS, type Colours } from '../../../cli/command-context.ts'
 import { formatAge, formatDateTime, formatElapsed } from '../../../cli/layout/time.ts'
 

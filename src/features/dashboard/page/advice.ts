@@ -4,8 +4,8 @@ import {
   toMessage,
   type MessagePart,
   type MessageText,
-} from '../../../base/message.ts'
-import { shellQuote } from '../../../base/shell-quote.ts'
+} from '../../../base/text/message.ts'
+import { shellQuote } from '../../../base/text/shell-quote.ts'
 
 /** The structured part of a response's advice. */
 export interface StructuredAdvice {

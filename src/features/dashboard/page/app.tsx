@@ -3,7 +3,7 @@
  * first.
  */
 import { useEffect, useMemo, useState } from 'preact/hooks'
-import { escapeText } from '../../../base/escape-text.ts'
+import { escapeText } from '../../../base/text/escape-text.ts'
 import { ChangeProvider } from './changes/operate.tsx'
 import { LiveCluster, type LiveState } from './live/live.ts'
 import type { DashboardView } from './live/view.ts'

@@ -1,8 +1,8 @@
 /** Formats values for the dashboard. Unknown sizes and shares are shown as ''. */
-import { formatPercent } from '../../../base/format-percent.ts'
-import { formatBytes } from '../../../base/quantity.ts'
+import { formatPercent } from '../../../base/text/format-percent.ts'
+import { formatBytes } from '../../../base/text/quantity.ts'
 import { formatClockTime, formatDateTime, formatElapsed } from '../../../cli/layout/time.ts'
-import type { NodeResponse } from '../../../client/response-schemas.ts'
+import type { NodeResponse } from '../../../client/api/response-schemas.ts'
 
 export function describeBuild({ build }: Pick<NodeResponse, 'build'>): string {
   if (!build) return 'version not yet reported'

@@ -1,6 +1,6 @@
 /** Renders a message from an agent. Each command of its structured advice gets a copy button. */
 import { useRef, useState } from 'preact/hooks'
-import type { MessageText } from '../../../base/message.ts'
+import type { MessageText } from '../../../base/text/message.ts'
 import { splitAtCommands, type StructuredAdvice } from './advice.ts'
 
 interface AgentMessageProps {

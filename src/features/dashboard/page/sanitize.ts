@@ -3,7 +3,7 @@
  * stay exactly as received.
  */
 import { Fragment, options, type VNode } from 'preact'
-import { escapeText } from '../../../base/escape-text.ts'
+import { escapeText } from '../../../base/text/escape-text.ts'
 
 /** Attributes that are displayed or read out by screen readers. */
 const VISIBLE_ATTRIBUTES = ['title', 'aria-label']

@@ -1,5 +1,5 @@
 /** The steps of a finding as a numbered list. */
-import { renderMessage } from '../../../base/message.ts'
+import { renderMessage } from '../../../base/text/message.ts'
 import { getStepMessages, type ReceivedAdvice } from '../../../client/received-advice.ts'
 import { AgentMessage } from './message.tsx'
 

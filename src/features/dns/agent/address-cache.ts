@@ -2,7 +2,7 @@
  * Caches the addresses of the host names under which services are registered. An expired entry is
  * still served while it is refreshed, so that a slow or failing resolver removes no instance.
  */
-import { BoundedMap } from '../../../base/bounded-map.ts'
+import { BoundedMap } from '../../../base/collections/bounded-map.ts'
 import type { Resolver } from '../../../agent/net/seeds.ts'
 import { monotonic } from '../../../agent/system/clock.ts'
 import { within } from '../../../agent/system/deferred.ts'

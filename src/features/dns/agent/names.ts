@@ -10,8 +10,8 @@
  * `[.service][.DATACENTER].consul`, and means the local datacenter unless it names another.
  */
 import { isIP, isIPv4 } from 'node:net'
-import { BoundedMap } from '../../../base/bounded-map.ts'
-import { getOrCompute, memoize } from '../../../base/cache.ts'
+import { BoundedMap } from '../../../base/collections/bounded-map.ts'
+import { getOrCompute, memoize } from '../../../base/collections/cache.ts'
 import type { DetailedServiceInstance } from '../../../reports/service-instances.ts'
 
 /** The data that the DNS server serves. All names that it is asked for are in lower case. */

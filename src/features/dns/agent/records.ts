@@ -2,7 +2,7 @@
 import { isIP } from 'node:net'
 import type { Answer, Question, RecordType } from 'dns-packet'
 import { at } from '../../../base/assert.ts'
-import { getOrCompute, memoize } from '../../../base/cache.ts'
+import { getOrCompute, memoize } from '../../../base/collections/cache.ts'
 import { Random } from '../../../base/random.ts'
 import type { DetailedServiceInstance } from '../../../reports/service-instances.ts'
 import { findApex, formatAddressName, type DnsZoneData, type NameMatch } from './names.ts'

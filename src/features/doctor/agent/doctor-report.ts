@@ -6,7 +6,7 @@
 import { isLiveMember } from '../../../gossip/member-status.ts'
 import { collectFindings, getRecentActivity } from '../../../agent/api/responses/ring-reports.ts'
 import type { AgentSources } from '../../../agent/feature.ts'
-import { createAdvice, toApiStep } from '../../../base/advice.ts'
+import { createAdvice, toApiStep } from '../../../base/text/advice.ts'
 import { summarizeImpact } from '../../common/core/diagnosis/impact.ts'
 import { describeQuorums } from '../../../reports/cluster-description.ts'
 import type { Finding } from '../../../reports/finding.ts'

@@ -1,7 +1,7 @@
 /** Findings about what autoReplace will do with the members that are down. */
 import type { WallMillis } from '../../../base/machine.ts'
 import { EPHEMERAL_METADATA_KEY } from '../../../base/metadata-keys.ts'
-import { compareNatural } from '../../../base/natural-order.ts'
+import { compareNatural } from '../../../base/text/natural-order.ts'
 import { isExemptFromAutoReplace } from '../../../cluster/changes/requests/cancel-requests.ts'
 import { getMemberLoads } from '../../../cluster/changes/wire/load-metadata.ts'
 import { SECOND_MS } from '../../../cluster/changes/rules/policy-objections.ts'

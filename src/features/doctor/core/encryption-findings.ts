@@ -2,9 +2,9 @@
  * Findings about the progress of enabling encryption or rotating a key: the next step, and the
  * nodes that are not ready for it. A cluster without any keyring has no findings.
  */
-import { SAFE_STOP_COMMAND, waitStep, type AdvisedStep } from '../../../base/advice.ts'
-import { formatList } from '../../../base/format-list.ts'
-import { msg, setting, type MessageText } from '../../../base/message.ts'
+import { SAFE_STOP_COMMAND, waitStep, type AdvisedStep } from '../../../base/text/advice.ts'
+import { formatList } from '../../../base/text/format-list.ts'
+import { msg, setting, type MessageText } from '../../../base/text/message.ts'
 import { isFailedGossipOnly } from '../../../gossip/gossip-only.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import { isApplicationHost } from '../../../gossip/role.ts'

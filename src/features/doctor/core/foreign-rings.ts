@@ -1,7 +1,7 @@
 /** Findings about nodes that belong to another ring with the same cluster name. */
 import type { Address } from '../../../base/machine.ts'
-import { manualStep, type AdvisedStep } from '../../../base/advice.ts'
-import { command, msg, setting } from '../../../base/message.ts'
+import { manualStep, type AdvisedStep } from '../../../base/text/advice.ts'
+import { command, msg, setting } from '../../../base/text/message.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import type { GossipView } from '../../../gossip/view.ts'
 import { getLastKnownAddress, lookUpInView } from '../../../cluster/record/member-address.ts'

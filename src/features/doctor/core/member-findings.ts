@@ -1,8 +1,8 @@
 /** Findings about ring members that are down, lag behind, or are configured inconsistently. */
-import { manualStep, type AdvisedStep } from '../../../base/advice.ts'
-import { findCaseVariants } from '../../../base/datacenter-names.ts'
-import { formatList } from '../../../base/format-list.ts'
-import { compareNatural } from '../../../base/natural-order.ts'
+import { manualStep, type AdvisedStep } from '../../../base/text/advice.ts'
+import { findCaseVariants } from '../../../base/settings/datacenter-names.ts'
+import { formatList } from '../../../base/text/format-list.ts'
+import { compareNatural } from '../../../base/text/natural-order.ts'
 import { findInternalAddressUsedBy } from '../../../gossip/internal-address.ts'
 import type { MemberView } from '../../../gossip/view.ts'
 import { getStoreKinds } from '../../../cluster/changes/wire/streaming-metadata.ts'

@@ -1,5 +1,5 @@
 /** Findings about nodes in gossip that have not joined this ring, or were permanently removed. */
-import type { AdvisedStep } from '../../../base/advice.ts'
+import type { AdvisedStep } from '../../../base/text/advice.ts'
 import { EPHEMERAL_METADATA_KEY } from '../../../base/metadata-keys.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import type { MemberView } from '../../../gossip/view.ts'

@@ -1,5 +1,5 @@
 /** Findings about ring changes and streams that make no progress. */
-import type { AdvisedStep } from '../../../base/advice.ts'
+import type { AdvisedStep } from '../../../base/text/advice.ts'
 import { previewChange } from '../../../cluster/changes/preview/preview.ts'
 import {
   formatChangeLabel,

@@ -1,5 +1,5 @@
 /** Findings about the quorums of the ring voters and the lock voters. */
-import { manualStep, type AdvisedStep } from '../../../base/advice.ts'
+import { manualStep, type AdvisedStep } from '../../../base/text/advice.ts'
 import { findLostLockQuorum } from '../../../cluster/plan/lock-voters.ts'
 import { getLastKnownAddress, lookUpInView } from '../../../cluster/record/member-address.ts'
 import {

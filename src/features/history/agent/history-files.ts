@@ -7,7 +7,7 @@ import { mkdir, open, readdir, readFile, rename, rm, writeFile } from 'node:fs/p
 import { join } from 'node:path'
 import { getFreeBytes } from '../../../agent/disk/free-space.ts'
 import { PRIVATE_DIRECTORY_MODE, PRIVATE_FILE_MODE } from '../../../agent/disk/private-files.ts'
-import { errorCodes } from '../../../base/error-details.ts'
+import { errorCodes } from '../../../base/text/error-details.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import { TOPICS, type Topic } from '../core/entry.ts'
 

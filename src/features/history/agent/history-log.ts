@@ -4,7 +4,7 @@
  * occupies a thread that votes and rows need too.
  */
 import type { Scope, Timer } from '../../../agent/system/scope.ts'
-import { getOrCompute } from '../../../base/cache.ts'
+import { getOrCompute } from '../../../base/collections/cache.ts'
 import type { Millis } from '../../../base/machine.ts'
 import { withTimeout, type ScheduleTimer } from '../../../base/timers.ts'
 import type { HostId } from '../../../gossip/identity.ts'

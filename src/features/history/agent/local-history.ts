@@ -1,7 +1,7 @@
 /** Records this agent's history, and answers the questions about it. */
 import { join } from 'node:path'
 import type { Host } from '../../../agent/feature.ts'
-import { BoundedMap } from '../../../base/bounded-map.ts'
+import { BoundedMap } from '../../../base/collections/bounded-map.ts'
 import type { Millis } from '../../../base/machine.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import type { PastOutage } from '../../../reports/past-outage.ts'

@@ -1,10 +1,10 @@
 /** Asks the other agents, a few dozen at a time, each over a connection that is closed afterwards. */
 import type { Host } from '../../../agent/feature.ts'
-import { decodeBytes, type Codec } from '../../../base/codec.ts'
-import { errorMessage } from '../../../base/error-details.ts'
+import { decodeBytes, type Codec } from '../../../base/wire/codec.ts'
+import { errorMessage } from '../../../base/text/error-details.ts'
 import type { Millis } from '../../../base/machine.ts'
 import { RpcError, UNKNOWN_SERVICE_CODE } from '../../../base/rpc.ts'
-import type { HistoryResponse } from '../../../client/history-schemas.ts'
+import type { HistoryResponse } from '../../../client/api/history-schemas.ts'
 import { isLiveMember } from '../../../gossip/member-status.ts'
 import { isFailedGossipOnly } from '../../../gossip/gossip-only.ts'
 import type { GossipView, MemberView } from '../../../gossip/view.ts'

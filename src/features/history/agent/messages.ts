@@ -8,7 +8,7 @@ import {
   text,
   u32,
   type Infer,
-} from '../../../base/codec.ts'
+} from '../../../base/wire/codec.ts'
 import { TOPICS } from '../core/entry.ts'
 
 export const HISTORY_SERVICE = 'history'

@@ -1,6 +1,6 @@
 /** Notes when the convergence probes of other agents arrive, and reports that to them. */
 import type { Host } from '../../../agent/feature.ts'
-import { BoundedMap } from '../../../base/bounded-map.ts'
+import { BoundedMap } from '../../../base/collections/bounded-map.ts'
 import type { Millis } from '../../../base/machine.ts'
 import { PROBE_METADATA_KEY } from '../../../base/metadata-keys.ts'
 import type { HostId } from '../../../gossip/identity.ts'

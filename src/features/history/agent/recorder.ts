@@ -5,7 +5,7 @@
 import type { EmittedEvent } from '../../../agent/events/event-types.ts'
 import type { Host } from '../../../agent/feature.ts'
 import { readBothClocks } from '../../../agent/system/clock.ts'
-import { BoundedMap } from '../../../base/bounded-map.ts'
+import { BoundedMap } from '../../../base/collections/bounded-map.ts'
 import type { Millis } from '../../../base/machine.ts'
 import { FINDINGS_METADATA_KEY } from '../../../base/metadata-keys.ts'
 import type { PlanReason } from '../../../cluster/record/reason.ts'

@@ -1,9 +1,9 @@
 /** The routes and the RPC service of the history and the convergence probe. */
 import { errorResponse } from '../../../agent/api/error-response.ts'
 import type { Host, RouteSet } from '../../../agent/feature.ts'
-import { decodeBytes, encodeToBytes, SHARED_WRITER_BYTES } from '../../../base/codec.ts'
+import { decodeBytes, encodeToBytes, SHARED_WRITER_BYTES } from '../../../base/wire/codec.ts'
 import { MAX_RPC_PAYLOAD_BYTES, unknownMethodError, type Service } from '../../../base/rpc.ts'
-import { DEFAULT_PROBE_SECONDS, MAX_PROBE_SECONDS } from '../../../client/history-schemas.ts'
+import { DEFAULT_PROBE_SECONDS, MAX_PROBE_SECONDS } from '../../../client/api/history-schemas.ts'
 import { collectHistory } from './cluster-history.ts'
 import { ConvergenceProbe } from './convergence.ts'
 import type { LocalHistory } from './local-history.ts'

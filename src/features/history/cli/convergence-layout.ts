@@ -1,12 +1,12 @@
 /** The output of `murmur convergence`: when each member got the probes, and who did not or differs. */
 import { at } from '../../../base/assert.ts'
-import { command, msg, renderMessage } from '../../../base/message.ts'
-import { formatCount } from '../../../base/quantity.ts'
+import { command, msg, renderMessage } from '../../../base/text/message.ts'
+import { formatCount } from '../../../base/text/quantity.ts'
 import { formatAbsentMembers } from '../../../cli/layout/history-gaps.ts'
 import { formatNameList } from '../../../cli/layout/names.ts'
 import { formatTable } from '../../../cli/layout/table.ts'
 import { formatMillis } from '../../../cli/layout/time.ts'
-import type { ConvergenceResponse } from '../../../client/history-schemas.ts'
+import type { ConvergenceResponse } from '../../../client/api/history-schemas.ts'
 
 type Measurement = ConvergenceResponse['members'][number]
 

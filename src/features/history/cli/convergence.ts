@@ -1,13 +1,16 @@
 /** Implements `murmur convergence`. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { escapeDeep } from '../../../base/escape-text.ts'
+import { escapeDeep } from '../../../base/text/escape-text.ts'
 import { callAgent } from '../../../cli/client/api.ts'
 import { resolveTargetUrl } from '../../../cli/client/target.ts'
 import { printLine, type CommandContext } from '../../../cli/command-context.ts'
 import { CommandFailure } from '../../../cli/failure.ts'
 import { printResult } from '../../../cli/queries/print-response.ts'
 import type { QueryOptions } from '../../../cli/query-options.ts'
-import { DEFAULT_PROBE_SECONDS, type ConvergenceResponse } from '../../../client/history-schemas.ts'
+import {
+  DEFAULT_PROBE_SECONDS,
+  type ConvergenceResponse,
+} from '../../../client/api/history-schemas.ts'
 import { formatConvergence, formatProbeLine } from './convergence-layout.ts'
 
 /** The agent's last survey of the members may end this long after the timeout. */

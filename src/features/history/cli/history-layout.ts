@@ -1,11 +1,11 @@
 /** The output of `murmur history`: one line for each occurrence, and what was not read. */
-import { formatCount } from '../../../base/quantity.ts'
+import { formatCount } from '../../../base/text/quantity.ts'
 import type { Colours } from '../../../cli/command-context.ts'
 import { describeHistoryGaps, formatToSecond } from '../../../cli/layout/history-gaps.ts'
 import { describeOutageCause } from '../../../cli/layout/outage-causes.ts'
 import { formatTable } from '../../../cli/layout/table.ts'
 import { formatDateTime, formatElapsed } from '../../../cli/layout/time.ts'
-import type { HistoryResponse } from '../../../client/history-schemas.ts'
+import type { HistoryResponse } from '../../../client/api/history-schemas.ts'
 
 type Item = HistoryResponse['items'][number]
 type Occurrence = Item['own'][number]

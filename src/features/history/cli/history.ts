@@ -1,5 +1,5 @@
 /** Implements `murmur history`. */
-import { escapeDeep } from '../../../base/escape-text.ts'
+import { escapeDeep } from '../../../base/text/escape-text.ts'
 import { createColours, type CommandContext } from '../../../cli/command-context.ts'
 import { fetchHistory } from '../../../cli/queries/fetch-history.ts'
 import { printResult } from '../../../cli/queries/print-response.ts'

@@ -1,5 +1,5 @@
 /** An entry of an agent's history, and the line of text in which it is stored and sent. */
-import { tryParseJson } from '../../../base/json.ts'
+import { tryParseJson } from '../../../base/wire/json.ts'
 import type { Millis } from '../../../base/machine.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 

@@ -9,7 +9,7 @@ import {
   ENGINE_ID_FILE,
   withRowsLostCondition,
 } from '../../../agent/disk/rows-directory.ts'
-import { createAdvice, type AdvisedStep } from '../../../base/advice.ts'
+import { createAdvice, type AdvisedStep } from '../../../base/text/advice.ts'
 import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as v from 'valibot'

@@ -5,8 +5,8 @@
 import * as v from 'valibot'
 import { errorResponse } from '../../../agent/api/error-response.ts'
 import { HttpResponse } from '../../../agent/api/http-response.ts'
-import { tryParseJson } from '../../../base/json.ts'
-import { MAX_API_BATCH_ROWS, requestSchemas } from '../../../client/request-schemas.ts'
+import { tryParseJson } from '../../../base/wire/json.ts'
+import { MAX_API_BATCH_ROWS, requestSchemas } from '../../../client/api/request-schemas.ts'
 import { getWriteCost, type RowLimits } from './write-admission.ts'
 
 /**

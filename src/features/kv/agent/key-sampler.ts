@@ -14,10 +14,10 @@ import {
   struct,
   text,
   varint,
-} from '../../../base/codec.ts'
-import type { Codec, Infer } from '../../../base/codec.ts'
+} from '../../../base/wire/codec.ts'
+import type { Codec, Infer } from '../../../base/wire/codec.ts'
 import { unknownMethodError, type Service } from '../../../base/rpc.ts'
-import { KEY_MEASURES, MAX_SAMPLE_SECONDS } from '../../../base/key-sample-limits.ts'
+import { KEY_MEASURES, MAX_SAMPLE_SECONDS } from '../../../base/settings/key-sample-limits.ts'
 import { MAX_NAME_BYTES } from '../../../gossip/identity.ts'
 import {
   addUsage,

@@ -16,10 +16,10 @@ import {
   SHARED_WRITER_BYTES,
   struct,
   text,
-} from '../../../base/codec.ts'
-import { compareNatural } from '../../../base/natural-order.ts'
+} from '../../../base/wire/codec.ts'
+import { compareNatural } from '../../../base/text/natural-order.ts'
 import { unknownMethodError, type Service } from '../../../base/rpc.ts'
-import type { LatencyResponse } from '../../../client/row-schemas.ts'
+import type { LatencyResponse } from '../../../client/api/row-schemas.ts'
 import { hasReported } from '../../../reports/metadata/findings-metadata.ts'
 import { callPeer, surveyAgents } from './agent-survey.ts'
 

@@ -1,7 +1,7 @@
 /** Loads the storage engine selected by `--storage`. */
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { errorMessage } from '../../../base/error-details.ts'
+import { errorMessage } from '../../../base/text/error-details.ts'
 import { OperatorError } from '../../../agent/failure.ts'
 import { parseEngineSocketPath } from '../../../agent/configuration/settings.ts'
 import { SocketEngine } from './socket-engine.ts'

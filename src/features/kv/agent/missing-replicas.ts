@@ -1,6 +1,6 @@
 /** Explains a request that failed because a row has too few replicas for its consistency level. */
-import { isLocalLevel, type ConsistencyLevel } from '../../../base/consistency-level.ts'
-import { command, msg, type StructuredMessage } from '../../../base/message.ts'
+import { isLocalLevel, type ConsistencyLevel } from '../../../base/settings/consistency-level.ts'
+import { command, msg, type StructuredMessage } from '../../../base/text/message.ts'
 import { listMoveParts } from '../../../cluster/record/batch.ts'
 import { findRingMember, type RingRecord } from '../../../cluster/record/record.ts'
 import type { Replication } from '../../../ring/replication.ts'

@@ -3,7 +3,7 @@ import { errorResponse, noRingResponse } from '../../../agent/api/error-response
 import { HttpResponse } from '../../../agent/api/http-response.ts'
 import type { Handlers } from '../../../agent/api/route-handler.ts'
 import type { AgentSources, RouteSet } from '../../../agent/feature.ts'
-import { command, msg, setting } from '../../../base/message.ts'
+import { command, msg, setting } from '../../../base/text/message.ts'
 import { getKeyspaceLabel, getNodeName } from '../../../cluster/record/record.ts'
 import { findMemberStore, isStoreWithoutRepair } from '../../../reports/metadata/store-metadata.ts'
 import { createExternalStoreHandlers } from './external/external-store-handlers.ts'

@@ -13,7 +13,7 @@
  * write of a hash is tracked, so writes must end in the order in which they began. The queues in
  * `LevelFile` and `SupervisedEngine` ensure that.
  */
-import { compareBytes } from '../../../base/byte-order.ts'
+import { compareBytes } from '../../../base/wire/byte-order.ts'
 import type { Change } from '../../../base/storage.ts'
 import { hashKey } from '../../../ring/token.ts'
 

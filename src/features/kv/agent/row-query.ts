@@ -1,9 +1,12 @@
 /** Parses the query parameters of a row request. */
 import { errorResponse } from '../../../agent/api/error-response.ts'
 import type { HttpResponse } from '../../../agent/api/http-response.ts'
-import { CONSISTENCY_LEVELS, type ConsistencyLevel } from '../../../base/consistency-level.ts'
+import {
+  CONSISTENCY_LEVELS,
+  type ConsistencyLevel,
+} from '../../../base/settings/consistency-level.ts'
 import { utf8Length } from '../../../base/utf8.ts'
-import { DEFAULT_ROW_TIMEOUT_MS } from '../../../base/row-timeout.ts'
+import { DEFAULT_ROW_TIMEOUT_MS } from '../../../base/settings/row-timeout.ts'
 import { MAX_LOCK_NAME_BYTES } from '../../../locks/lock.ts'
 import { isHostId } from '../../../gossip/identity.ts'
 import { nextHlcTime, MIN_HLC_TIME, type HlcTime } from '../core/hybrid-clock.ts'

@@ -2,7 +2,7 @@
  * `GET /v1/snapshot`: the cluster's keyspaces, settings and rows as JSON lines, for
  * `murmur snapshot`. A closing line has the row count. A snapshot without it is incomplete.
  */
-import { command, msg, setting } from '../../../base/message.ts'
+import { command, msg, setting } from '../../../base/text/message.ts'
 import { isWritten } from '../core/store/row-fence.ts'
 import { decodeRowEntry } from '../core/row.ts'
 import type { GapListener, SnapshotPlan } from '../core/streaming/snapshots.ts'

@@ -14,7 +14,7 @@ import {
   type Entry,
   type Span,
 } from '../../../base/storage.ts'
-import { errorMessage } from '../../../base/error-details.ts'
+import { errorMessage } from '../../../base/text/error-details.ts'
 import { FrameReader } from '../../../agent/net/frames.ts'
 
 /** How long to wait for an engine that is started together with the agent. */

@@ -4,8 +4,8 @@
  */
 import { createFinding, describeFinding, type Finding } from '../../../reports/finding.ts'
 import { STALL_TIMEOUT_MS, type WriteDelay } from '../core/store/stall-detector.ts'
-import type { AdvisedStep } from '../../../base/advice.ts'
-import { DEFAULT_ROW_TIMEOUT_MS } from '../../../base/row-timeout.ts'
+import type { AdvisedStep } from '../../../base/text/advice.ts'
+import { DEFAULT_ROW_TIMEOUT_MS } from '../../../base/settings/row-timeout.ts'
 import type { StorageError } from '../../../base/storage.ts'
 import { WRITE_DELAY_ADVICE } from '../../../agent/disk/leveldb/level-errors.ts'
 import { withRowsLostCondition } from '../../../agent/disk/rows-directory.ts'

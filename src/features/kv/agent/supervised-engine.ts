@@ -19,12 +19,12 @@ import {
   type Span,
 } from '../../../base/storage.ts'
 import { isSpaceFreeing } from '../core/space-freeing-writes.ts'
-import { describeValue } from '../../../base/describe-value.ts'
-import { compareBytes } from '../../../base/byte-order.ts'
+import { describeValue } from '../../../base/text/describe-value.ts'
+import { compareBytes } from '../../../base/wire/byte-order.ts'
 import type { DiskReserve } from '../../../agent/disk/free-space.ts'
 import { isDiskFullError } from '../../../agent/disk/disk-fault.ts'
 import { countChangeBytes } from '../../../agent/disk/leveldb/level-file.ts'
-import { errorMessage } from '../../../base/error-details.ts'
+import { errorMessage } from '../../../base/text/error-details.ts'
 import { monotonic } from '../../../agent/system/clock.ts'
 import { ChecksummedStorage } from './checksummed-storage.ts'
 

@@ -3,17 +3,17 @@ import { errorResponse, noRingResponse } from '../../../agent/api/error-response
 import { HttpResponse } from '../../../agent/api/http-response.ts'
 import type { RouteRequest } from '../../../agent/api/route-handler.ts'
 import type { AgentSources } from '../../../agent/feature.ts'
-import { encodeToBytes, SHARED_WRITER_BYTES } from '../../../base/codec.ts'
-import { formatList } from '../../../base/format-list.ts'
-import { command, msg } from '../../../base/message.ts'
+import { encodeToBytes, SHARED_WRITER_BYTES } from '../../../base/wire/codec.ts'
+import { formatList } from '../../../base/text/format-list.ts'
+import { command, msg } from '../../../base/text/message.ts'
 import {
   DEFAULT_SAMPLE_SECONDS,
   DEFAULT_TOP_KEYS,
   KEY_MEASURES,
   MAX_SAMPLE_SECONDS,
   MAX_TOP_KEYS,
-} from '../../../base/key-sample-limits.ts'
-import type { TopKeysResponse } from '../../../client/row-schemas.ts'
+} from '../../../base/settings/key-sample-limits.ts'
+import type { TopKeysResponse } from '../../../client/api/row-schemas.ts'
 import { getTokenRing } from '../../../cluster/plan/layout.ts'
 import { getNodeName, type RingRecord } from '../../../cluster/record/record.ts'
 import type { MemberView } from '../../../gossip/view.ts'

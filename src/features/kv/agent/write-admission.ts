@@ -4,8 +4,8 @@
  * compete, and time out together.
  */
 import { MAX_BODY_BYTES } from '../../../agent/api/upload-memory.ts'
-import { MAX_API_BATCH_ROWS } from '../../../client/request-schemas.ts'
-import type { ByteSemaphore } from '../../../base/byte-semaphore.ts'
+import { MAX_API_BATCH_ROWS } from '../../../client/api/request-schemas.ts'
+import type { ByteSemaphore } from '../../../base/collections/byte-semaphore.ts'
 import type { RowSlicer } from './row-slicer.ts'
 
 /** The limits that all row requests share. */

@@ -1,5 +1,5 @@
 /** Implements `murmur kv latency`. */
-import { escapeDeep } from '../../../base/escape-text.ts'
+import { escapeDeep } from '../../../base/text/escape-text.ts'
 import { callAgentWithBody, RESPONSE_TIMEOUT_MS } from '../../../cli/client/api.ts'
 import { resolveTargetUrl } from '../../../cli/client/target.ts'
 import type { CommandContext } from '../../../cli/command-context.ts'
@@ -8,7 +8,7 @@ import { formatTable } from '../../../cli/layout/table.ts'
 import { formatMillis } from '../../../cli/layout/time.ts'
 import { printResult } from '../../../cli/queries/print-response.ts'
 import type { QueryOptions } from '../../../cli/query-options.ts'
-import type { LatencyResponse } from '../../../client/row-schemas.ts'
+import type { LatencyResponse } from '../../../client/api/row-schemas.ts'
 import { formatMissingAgents } from './missing-agents.ts'
 
 export async function printLatency(options: QueryOptions, context: CommandContext): Promise<void> {

@@ -1,5 +1,5 @@
 /** The text output of `murmur repair status`. */
-import type { RepairStatusResponse } from '../../../client/response-schemas.ts'
+import type { RepairStatusResponse } from '../../../client/api/response-schemas.ts'
 import { formatNameList } from '../../../cli/layout/names.ts'
 import { formatTable } from '../../../cli/layout/table.ts'
 import { formatAge } from '../../../cli/layout/time.ts'

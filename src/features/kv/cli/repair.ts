@@ -1,6 +1,6 @@
 /** Implements `murmur repair status` and `murmur repair now`. */
-import { command, msg } from '../../../base/message.ts'
-import { escapeDeep } from '../../../base/escape-text.ts'
+import { command, msg } from '../../../base/text/message.ts'
+import { escapeDeep } from '../../../base/text/escape-text.ts'
 import { callAgentWithBody } from '../../../cli/client/api.ts'
 import { printLine, type CommandContext } from '../../../cli/command-context.ts'
 import { formatNameList } from '../../../cli/layout/names.ts'

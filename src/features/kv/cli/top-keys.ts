@@ -1,7 +1,7 @@
 /** Implements `murmur kv top`. */
-import { escapeDeep } from '../../../base/escape-text.ts'
-import type { KeyMeasure } from '../../../base/key-sample-limits.ts'
-import { formatBytes, formatCount } from '../../../base/quantity.ts'
+import { escapeDeep } from '../../../base/text/escape-text.ts'
+import type { KeyMeasure } from '../../../base/settings/key-sample-limits.ts'
+import { formatBytes, formatCount } from '../../../base/text/quantity.ts'
 import { callAgentWithBody, RESPONSE_TIMEOUT_MS } from '../../../cli/client/api.ts'
 import { resolveTargetUrl } from '../../../cli/client/target.ts'
 import type { CommandContext } from '../../../cli/command-context.ts'
@@ -9,7 +9,7 @@ import { formatShare } from '../../../cli/layout/ownership.ts'
 import { formatTable } from '../../../cli/layout/table.ts'
 import { printResult } from '../../../cli/queries/print-response.ts'
 import type { QueryOptions } from '../../../cli/query-options.ts'
-import type { TopKeysResponse } from '../../../client/row-schemas.ts'
+import type { TopKeysResponse } from '../../../client/api/row-schemas.ts'
 import { formatMissingAgents } from './missing-agents.ts'
 
 export interface TopKeysOptions extends QueryOptions {

@@ -4,7 +4,7 @@
  * dropped weight is subtracted from the others. So a count is never too high, and the ranked one is too
  * low by at most the total divided by the number of keys that fit. Counts of several streams can be added.
  */
-import type { KeyMeasure } from '../../../base/key-sample-limits.ts'
+import type { KeyMeasure } from '../../../base/settings/key-sample-limits.ts'
 
 export const MAX_COUNTED_KEYS = 1000
 /** Only keys of more than 500 bytes reach this limit first. */

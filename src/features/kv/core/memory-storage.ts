@@ -2,8 +2,8 @@
  * An in-memory store backed by a sorted array. Simulations use it for rows, and tests use it as an
  * oracle for other stores.
  */
-import { compareBytes } from '../../../base/byte-order.ts'
-import { partitionPoint } from '../../../base/binary-search.ts'
+import { compareBytes } from '../../../base/wire/byte-order.ts'
+import { partitionPoint } from '../../../base/collections/binary-search.ts'
 import {
   splitIntoScanBatches,
   type Change,

@@ -3,8 +3,8 @@
  * range is one span of the store, or two if it wraps. The value is an encoded version (see
  * `version.ts`); of two versions of a row, the bytewise greater is the newer.
  */
-import { compareBytes } from '../../../base/byte-order.ts'
-import { readUint32 } from '../../../base/bytes.ts'
+import { compareBytes } from '../../../base/wire/byte-order.ts'
+import { readUint32 } from '../../../base/wire/bytes.ts'
 import { readUtf8, utf8Length, writeUtf8 } from '../../../base/utf8.ts'
 import type { Range } from '../../../ring/range.ts'
 import {

@@ -2,7 +2,7 @@
  * Identifies the writes that a store accepts even when its disk is too full for rows. Without them
  * it could never free space.
  */
-import { compareBytes } from '../../../base/byte-order.ts'
+import { compareBytes } from '../../../base/wire/byte-order.ts'
 import type { Change } from '../../../base/storage.ts'
 import { WATERMARK_KEYS_SPAN } from './store/repair-watermarks.ts'
 import { TIMESTAMP_BOUND_KEY } from './store/latest-timestamp.ts'

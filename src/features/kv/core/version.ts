@@ -6,9 +6,9 @@
  *
  * A version without a value is a tombstone.
  */
-import { compareBytes } from '../../../base/byte-order.ts'
-import { Reader, Writer } from '../../../base/bytes.ts'
-import { flag, struct, text, type Codec, type Infer } from '../../../base/codec.ts'
+import { compareBytes } from '../../../base/wire/byte-order.ts'
+import { Reader, Writer } from '../../../base/wire/bytes.ts'
+import { flag, struct, text, type Codec, type Infer } from '../../../base/wire/codec.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import { MAX_LOCK_NAME_BYTES } from '../../../locks/lock.ts'
 import { hostId as hostIdCodec } from '../../../cluster/record/fields.ts'

@@ -1,5 +1,5 @@
 /** Declares the encoder and the decoder of an RPC message in one place. */
-import { decodePrefix, encodeToBytes, type Codec } from '../../../base/codec.ts'
+import { decodePrefix, encodeToBytes, type Codec } from '../../../base/wire/codec.ts'
 
 /** An upper bound on the fields of a message that its format does not count. */
 const MAX_FIXED_BYTES = 512

@@ -1,6 +1,6 @@
 /** Shows the steps of a ring change in the live view. */
-import { escapeDeep } from '../../../base/escape-text.ts'
-import { formatList } from '../../../base/format-list.ts'
+import { escapeDeep } from '../../../base/text/escape-text.ts'
+import { formatList } from '../../../base/text/format-list.ts'
 import { callAgent } from '../../../cli/client/api.ts'
 import type { Colours } from '../../../cli/command-context.ts'
 import { CommandFailure } from '../../../cli/failure.ts'

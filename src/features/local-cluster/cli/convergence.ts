@@ -1,10 +1,10 @@
 /** Waits for a local cluster to converge (every agent sees all others up) and to become stable. */
 import { resolve } from 'node:path'
-import { command, msg } from '../../../base/message.ts'
+import { command, msg } from '../../../base/text/message.ts'
 import { NO_KEY_FLAGS } from '../../../reports/start-flags.ts'
 import type { ClusterStatus } from '../../../reports/status.ts'
 import { parseApiUrl, callAgent } from '../../../cli/client/api.ts'
-import type { MovesResponse } from '../../../client/change-schemas.ts'
+import type { MovesResponse } from '../../../client/api/change-schemas.ts'
 import { createTransport } from '../../../client/socket.ts'
 import { CommandFailure, ReservedPortFailure } from '../../../cli/failure.ts'
 import { abortableSleep } from '../../../client/when-aborted.ts'

@@ -1,6 +1,6 @@
 /** What `murmur local up` suggests to try next. */
 import { splitAddress } from '../../../base/address.ts'
-import { compareNatural } from '../../../base/natural-order.ts'
+import { compareNatural } from '../../../base/text/natural-order.ts'
 import { readLocalState } from '../../../cli/client/local-cluster-state.ts'
 import type { ClusterStatus } from '../../../reports/status.ts'
 import { formatApiFlag, listActiveAgents, listRunningAgents } from './cluster.ts'

@@ -1,6 +1,6 @@
 /** Spells suggested commands the way the user invoked this one, so that they can be pasted. */
 import { basename, relative } from 'node:path'
-import { shellQuote } from '../../../base/shell-quote.ts'
+import { shellQuote } from '../../../base/text/shell-quote.ts'
 import { LOCAL_DIR } from '../../../cli/client/local-cluster-directory.ts'
 
 /** How the user called this command: `murmur` or `node dist/murmur.js`. */

@@ -4,8 +4,8 @@ import { parseApiUrl } from '../../../cli/client/api.ts'
 import { followAgent } from '../../../cli/client/follow.ts'
 import type { LocalAgent } from '../../../cli/client/local-cluster-state.ts'
 import { parseDisplayEvent } from '../../../cli/layout/event-text.ts'
-import { buildHttpRequest } from '../../../client/route-types.ts'
-import { steps } from '../../../client/common-schemas.ts'
+import { buildHttpRequest } from '../../../client/api/route-types.ts'
+import { steps } from '../../../client/api/common-schemas.ts'
 
 const joinEventSchema = v.variant('event', [
   v.object({ event: v.literal('ring.refused'), reason: v.string(), steps }),

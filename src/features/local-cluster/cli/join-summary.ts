@@ -1,5 +1,5 @@
 /** Formats the progress and the result of `murmur local add`. */
-import { formatBytes } from '../../../base/quantity.ts'
+import { formatBytes } from '../../../base/text/quantity.ts'
 import {
   formatProgressBar,
   listOwnershipRows,

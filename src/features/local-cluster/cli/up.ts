@@ -4,8 +4,8 @@
  */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import { errorMessage } from '../../../base/error-details.ts'
-import type { MessageStyle } from '../../../base/message.ts'
+import { errorMessage } from '../../../base/text/error-details.ts'
+import type { MessageStyle } from '../../../base/text/message.ts'
 import type { ClusterStatus } from '../../../reports/status.ts'
 import { withFileLock } from '../../common/cli/file-lock.ts'
 import { parseApiUrl } from '../../../cli/client/api.ts'

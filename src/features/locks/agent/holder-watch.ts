@@ -10,7 +10,7 @@ import type { readSocketTable } from '../../../agent/net/proc-net.ts'
 import type { Scope } from '../../../agent/system/scope.ts'
 import { isLoopback } from '../../../base/address.ts'
 import type { Millis } from '../../../base/machine.ts'
-import { msg, setting, type MessageText } from '../../../base/message.ts'
+import { msg, setting, type MessageText } from '../../../base/text/message.ts'
 import {
   identifyConnection,
   readRetransmissions,

@@ -4,7 +4,7 @@
  * call of `lock` corresponds to one request there, until the lock is released or lost.
  */
 import type { Millis } from '../../../base/machine.ts'
-import { describeValue } from '../../../base/describe-value.ts'
+import { describeValue } from '../../../base/text/describe-value.ts'
 import { withTimeout } from '../../../base/timers.ts'
 import { utf8Length } from '../../../base/utf8.ts'
 import type { AcquireRequest, LockCommand, LockEvent } from '../../../locks/lock-event.ts'

@@ -6,9 +6,9 @@
 import type { Configuration } from '../../../agent/configuration/configuration.ts'
 import { describeLaterDirectory } from '../../../agent/joining/local-directories.ts'
 import type { Scope, Timer } from '../../../agent/system/scope.ts'
-import { formatList } from '../../../base/format-list.ts'
+import { formatList } from '../../../base/text/format-list.ts'
 import type { Millis } from '../../../base/machine.ts'
-import { command, msg, type MessageText } from '../../../base/message.ts'
+import { command, msg, type MessageText } from '../../../base/text/message.ts'
 import { getNodeName, majority } from '../../../cluster/record/record.ts'
 import type { Node } from '../../../node/node.ts'
 

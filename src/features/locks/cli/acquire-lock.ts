@@ -1,14 +1,14 @@
 /** Acquires a lock from the local agent for a command, and reports why the command waits. */
 import type { Socket } from 'node:net'
 import { apiToken } from '../../../agent/api/api-headers.ts'
-import { escapeDeep } from '../../../base/escape-text.ts'
+import { escapeDeep } from '../../../base/text/escape-text.ts'
 import { AgentPool } from '../../../client/agent-pool.ts'
 import { requestLock, type HeldLock, type LockRequestHooks } from '../../../client/held-lock.ts'
 import { toCommandFailure } from '../../../cli/client/api.ts'
 import { abortableSleep } from '../../../client/when-aborted.ts'
 import { createDedicatedConnection } from './dedicated-connection.ts'
 import { CommandFailure, usageError } from '../../../cli/failure.ts'
-import type { LockWaitReason } from '../../../client/lock-schemas.ts'
+import type { LockWaitReason } from '../../../client/api/lock-schemas.ts'
 import { formatLockWait } from './locks-layout.ts'
 import { EXIT_NOT_ACQUIRED, EXIT_LOCK_FAILURE } from './exit-codes.ts'
 

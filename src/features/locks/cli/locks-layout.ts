@@ -7,7 +7,7 @@ import type {
   LockChange,
   LockWaitReason,
   LockReportResponse,
-} from '../../../client/lock-schemas.ts'
+} from '../../../client/api/lock-schemas.ts'
 import type { Colours } from '../../../cli/command-context.ts'
 import { formatNameList } from '../../../cli/layout/names.ts'
 import { formatTable } from '../../../cli/layout/table.ts'

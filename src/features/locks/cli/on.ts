@@ -4,9 +4,9 @@
  * With `--once` only one host runs it. Every `murmur on` that receives the event requests the same
  * lock. The winner runs the command, then holds the lock for longer than the others wait.
  */
-import { renderMessage } from '../../../base/message.ts'
-import { errorMessage } from '../../../base/error-details.ts'
-import { escapeText } from '../../../base/escape-text.ts'
+import { renderMessage } from '../../../base/text/message.ts'
+import { errorMessage } from '../../../base/text/error-details.ts'
+import { escapeText } from '../../../base/text/escape-text.ts'
 import type { StreamedEvent } from '../../../client/event-parser.ts'
 import { followUntilStopped, MISSED_EVENTS_WARNING } from '../../../cli/client/follow.ts'
 import { abortableSleep } from '../../../client/when-aborted.ts'

@@ -2,17 +2,17 @@
  * Renders `murmur top`: a headline with the next step, then the nodes, ring changes and locks,
  * fitted to the terminal. The node table is the last to be cut.
  */
-import { toCommandLabel } from '../../../base/change-labels.ts'
+import { toCommandLabel } from '../../../base/text/change-labels.ts'
 import {
   command,
   joinMessages,
   msg,
   renderMessage,
   type MessageStyle,
-} from '../../../base/message.ts'
-import { formatBytes, formatSeconds } from '../../../base/quantity.ts'
-import type { DoctorResponse, MovesResponse } from '../../../client/change-schemas.ts'
-import type { HeldLockEntry } from '../../../client/lock-schemas.ts'
+} from '../../../base/text/message.ts'
+import { formatBytes, formatSeconds } from '../../../base/text/quantity.ts'
+import type { DoctorResponse, MovesResponse } from '../../../client/api/change-schemas.ts'
+import type { HeldLockEntry } from '../../../client/api/lock-schemas.ts'
 import type { Colours } from '../../../cli/command-context.ts'
 import { clip, wrap, wrapParagraph } from '../../../cli/terminal/clip.ts'
 import {

@@ -1,7 +1,7 @@
 /** The node table of `murmur top`: one line per node in the selected order, as many as fit. */
 import type { ClusterStatus, NodeStatus } from '../../../reports/status.ts'
 import type { Colours } from '../../../cli/command-context.ts'
-import { compareNatural } from '../../../base/natural-order.ts'
+import { compareNatural } from '../../../base/text/natural-order.ts'
 import { formatShare, getShownShare } from '../../../cli/layout/ownership.ts'
 import { formatPhi } from '../../../cli/layout/phi.ts'
 import { attentionRank } from '../../../cli/layout/fitted-status.ts'

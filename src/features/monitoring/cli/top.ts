@@ -2,7 +2,7 @@
  * Implements `murmur top`: a live terminal view of the cluster as one agent sees it, with keys to
  * sort and scroll.
  */
-import { escapeDeep } from '../../../base/escape-text.ts'
+import { escapeDeep } from '../../../base/text/escape-text.ts'
 import type { ClusterStatus, NodeStatus } from '../../../reports/status.ts'
 import { callAgent, callAgentWithBody, shortUrl } from '../../../cli/client/api.ts'
 import { createTargetChooser } from '../../../cli/client/target.ts'

@@ -1,7 +1,7 @@
 /** Reads a ring from the agents' description of their cluster: `GET /v1/ring` and `/v1/cluster`. */
 import * as v from 'valibot'
-import type { ClusterResponse } from '../../../client/change-schemas.ts'
-import { responseSchemas } from '../../../client/response-schemas.ts'
+import type { ClusterResponse } from '../../../client/api/change-schemas.ts'
+import { responseSchemas } from '../../../client/api/response-schemas.ts'
 import { getInitialWeight } from '../core/node-size.ts'
 import {
   parseReplicationDescription,

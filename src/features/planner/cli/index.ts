@@ -3,7 +3,7 @@
  * imported lazily.
  */
 import { InvalidArgumentError, Option, type Command } from 'commander'
-import { parseQuantity } from '../../../base/quantity.ts'
+import { parseQuantity } from '../../../base/text/quantity.ts'
 import { DEFAULT_RACK } from '../../../ring/member.ts'
 import { DEFAULT_TOKENS } from '../../../ring/weight.ts'
 import type { WhatIf } from '../../../ring/what-if.ts'

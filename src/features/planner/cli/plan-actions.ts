@@ -3,9 +3,9 @@
  * prints or draws it.
  */
 import { resolve } from 'node:path'
-import { errorMessage } from '../../../base/error-details.ts'
-import { escapeDeep } from '../../../base/escape-text.ts'
-import { toSentence } from '../../../base/sentence.ts'
+import { errorMessage } from '../../../base/text/error-details.ts'
+import { escapeDeep } from '../../../base/text/escape-text.ts'
+import { toSentence } from '../../../base/text/sentence.ts'
 import type { CommandContext } from '../../../cli/command-context.ts'
 import { CommandFailure, usageError } from '../../../cli/failure.ts'
 import { writeFileAtomically } from '../../../cli/text-files.ts'

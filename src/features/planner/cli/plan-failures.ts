@@ -1,6 +1,6 @@
 /** The result of `murmur plan failures`: the doctor's analysis of single failures, for any source. */
-import { formatList } from '../../../base/format-list.ts'
-import { compareNatural } from '../../../base/natural-order.ts'
+import { formatList } from '../../../base/text/format-list.ts'
+import { compareNatural } from '../../../base/text/natural-order.ts'
 import { usageError } from '../../../cli/failure.ts'
 import { withVerb } from '../../../reports/findings/definition.ts'
 import { getPlacement } from '../../../ring/placement.ts'

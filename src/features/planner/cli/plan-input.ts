@@ -3,8 +3,8 @@
  * defaults, and records each such assumption. `parseTopology` validates the nodes of every source.
  */
 import * as v from 'valibot'
-import { escapeText } from '../../../base/escape-text.ts'
-import { parseReplicationOption } from '../../../base/replication-option.ts'
+import { escapeText } from '../../../base/text/escape-text.ts'
+import { parseReplicationOption } from '../../../base/settings/replication-option.ts'
 import { usageError } from '../../../cli/failure.ts'
 import { DEFAULT_REPLICATION_FACTOR } from '../../../cluster/keyspace.ts'
 import type { Quorums } from '../../../reports/cluster-description.ts'

@@ -2,7 +2,7 @@
 import { resolve } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import * as v from 'valibot'
-import { isTooDeep, TOO_DEEP_MESSAGE } from '../../../base/json.ts'
+import { isTooDeep, TOO_DEEP_MESSAGE } from '../../../base/wire/json.ts'
 import { callAgent } from '../../../cli/client/api.ts'
 import { resolveTargetUrl } from '../../../cli/client/target.ts'
 import type { CommandContext } from '../../../cli/command-context.ts'

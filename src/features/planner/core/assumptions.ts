@@ -1,6 +1,6 @@
 /** What a plan assumes where its input is silent. Every result lists the assumptions that it rests on. */
-import { formatList } from '../../../base/format-list.ts'
-import { formatBytes, formatCount } from '../../../base/quantity.ts'
+import { formatList } from '../../../base/text/format-list.ts'
+import { formatBytes, formatCount } from '../../../base/text/quantity.ts'
 import { withVerb } from '../../../reports/findings/definition.ts'
 
 type PlainCode =

@@ -2,7 +2,7 @@
  * Renders a topology plan as a short summary, or as an HTML page with the ring diagram, the
  * transfers and the warnings.
  */
-import { formatBytes, formatSeconds } from '../../../base/quantity.ts'
+import { formatBytes, formatSeconds } from '../../../base/text/quantity.ts'
 import { renderHtmlPage, renderCard } from '../../common/core/markup/html.ts'
 import type { Flow, NodePlan } from '../../../ring/plan.ts'
 import { drawRingAndLegend, formatMemberLocation } from './plan-diagram.ts'

@@ -8,9 +8,9 @@ import { lstat, open, readdir, realpath, rename, rm, stat, type FileHandle } fro
 import { basename, dirname } from 'node:path'
 import { promisify } from 'node:util'
 import { deflate, deflateSync } from 'node:zlib'
-import { msg, setting } from '../../../base/message.ts'
+import { msg, setting } from '../../../base/text/message.ts'
 import { OperatorError } from '../../../agent/failure.ts'
-import { errorMessage } from '../../../base/error-details.ts'
+import { errorMessage } from '../../../base/text/error-details.ts'
 import { setPrivateMode, PRIVATE_FILE_MODE } from '../../../agent/disk/private-files.ts'
 import { encodeSegmentHeader, MAGIC, MAX_SNAPSHOT_BYTES, type SegmentHeader } from './segment.ts'
 

@@ -5,8 +5,8 @@
  */
 import type { Address, Channel, Effect, StreamCloseReason, Machine } from '../../../base/machine.ts'
 import type { Millis, Ticket } from '../../../base/machine.ts'
-import { msg, setting } from '../../../base/message.ts'
-import { errorMessage } from '../../../base/error-details.ts'
+import { msg, setting } from '../../../base/text/message.ts'
+import { errorMessage } from '../../../base/text/error-details.ts'
 import type { Node, NodeCommand, NodeEvent } from '../../../node/node.ts'
 import { serializeNode } from '../core/node-snapshot.ts'
 import { monotonic, wallTime } from '../../../agent/system/clock.ts'

@@ -3,11 +3,11 @@
  * a crash is still valid, only shorter.
  */
 import { inflateSync } from 'node:zlib'
-import { Reader } from '../../../base/bytes.ts'
-import { command, msg } from '../../../base/message.ts'
+import { Reader } from '../../../base/wire/bytes.ts'
+import { command, msg } from '../../../base/text/message.ts'
 import type { Node } from '../../../node/node.ts'
 import { deserializeNode } from '../core/node-snapshot.ts'
-import { errorCodes } from '../../../base/error-details.ts'
+import { errorCodes } from '../../../base/text/error-details.ts'
 import { OperatorError } from '../../../agent/failure.ts'
 import {
   FORMAT_VERSION,

@@ -5,8 +5,8 @@
  */
 import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
-import { Reader, Writer } from '../../../base/bytes.ts'
-import { mapCodec, raw, struct, text, varint, type Infer } from '../../../base/codec.ts'
+import { Reader, Writer } from '../../../base/wire/bytes.ts'
+import { mapCodec, raw, struct, text, varint, type Infer } from '../../../base/wire/codec.ts'
 import type { Millis } from '../../../base/machine.ts'
 import { encodeUtf8 } from '../../../base/utf8.ts'
 

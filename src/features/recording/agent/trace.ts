@@ -3,7 +3,7 @@
  * (kind, target and checksum). A replay must reproduce each step's bytes exactly.
  */
 import { crc32 } from 'node:zlib'
-import { Reader, Writer } from '../../../base/bytes.ts'
+import { Reader, Writer } from '../../../base/wire/bytes.ts'
 import type {
   Address,
   Channel,
@@ -14,7 +14,7 @@ import type {
 } from '../../../base/machine.ts'
 import { readSnapshot } from '../core/snapshot-reader.ts'
 import { writeSnapshot } from '../core/snapshot-writer.ts'
-import { errorMessage } from '../../../base/error-details.ts'
+import { errorMessage } from '../../../base/text/error-details.ts'
 import type { NodeCommand } from '../../../node/node.ts'
 import { parseNodeCommand } from './node-command.ts'
 

@@ -3,7 +3,7 @@ import { InvalidArgumentError, type Command } from 'commander'
 import type { ReplayFlags } from '../../../../simulations/replay/flags.ts'
 import type { CommandContext } from '../../../cli/command-context.ts'
 import type { FeatureCommands } from '../../../cli/feature-commands.ts'
-import { hintAtTimeUnits, parseQuantity } from '../../../base/quantity.ts'
+import { hintAtTimeUnits, parseQuantity } from '../../../base/text/quantity.ts'
 
 const NOTES = `
 Create a recording with murmur agent --record FILE. FILE is the newest segment; FILE.1, FILE.2 and

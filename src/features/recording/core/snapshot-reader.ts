@@ -3,7 +3,7 @@
  * without calling constructors. Malformed input does not throw, because the bytes may come from a
  * file.
  */
-import { Reader } from '../../../base/bytes.ts'
+import { Reader } from '../../../base/wire/bytes.ts'
 import {
   MAX_SNAPSHOT_DEPTH,
   SNAPSHOT_TAG,

@@ -5,7 +5,7 @@
  * non-enumerable properties cannot be serialized and fail an assertion.
  */
 import { assert } from '../../../base/assert.ts'
-import { Writer } from '../../../base/bytes.ts'
+import { Writer } from '../../../base/wire/bytes.ts'
 
 /** The classes allowed in a snapshot, keyed by the name under which they are serialized. */
 export type SnapshotClasses = Readonly<Record<string, { readonly prototype: object }>>

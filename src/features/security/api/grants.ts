@@ -4,7 +4,7 @@
  * to full API access.
  */
 import { createHash, randomBytes } from 'node:crypto'
-import { ACCESS_ROLES, type AccessRole } from '../../../client/route-declaration.ts'
+import { ACCESS_ROLES, type AccessRole } from '../../../client/api/route-declaration.ts'
 
 /** One entry of the tokens file. */
 export interface TokenGrant {

@@ -3,11 +3,11 @@
  * rotation.
  */
 import { ENCRYPTION_METADATA_KEY } from '../../../base/metadata-keys.ts'
-import { escapeDeep } from '../../../base/escape-text.ts'
+import { escapeDeep } from '../../../base/text/escape-text.ts'
 import { parseEncryptionState } from '../../../reports/metadata/encryption-metadata.ts'
 import { callAgent } from '../../../cli/client/api.ts'
 import type { CommandContext } from '../../../cli/command-context.ts'
-import { compareNatural } from '../../../base/natural-order.ts'
+import { compareNatural } from '../../../base/text/natural-order.ts'
 import { formatProblems } from '../../common/cli/findings-layout.ts'
 import { getTextFormat } from '../../../cli/queries/print-response.ts'
 import { formatTable } from '../../../cli/layout/table.ts'

@@ -1,7 +1,7 @@
 /** Authenticated encryption with ChaCha20-Poly1305 (RFC 8439). */
 import { createCipheriv, createDecipheriv } from 'node:crypto'
 import { OperatorError } from '../../../agent/failure.ts'
-import { msg, setting } from '../../../base/message.ts'
+import { msg, setting } from '../../../base/text/message.ts'
 
 export const TAG_BYTES = 16
 const CIPHER = 'chacha20-poly1305'

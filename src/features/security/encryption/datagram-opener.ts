@@ -2,7 +2,7 @@
  * Decrypts incoming datagrams and rejects replays. Faults are returned as codes instead of thrown,
  * and the cheapest checks run first. An invalid datagram never gets a response.
  */
-import { BoundedMap } from '../../../base/bounded-map.ts'
+import { BoundedMap } from '../../../base/collections/bounded-map.ts'
 import { monotonic } from '../../../agent/system/clock.ts'
 import { aeadOpen, TAG_BYTES } from './cipher.ts'
 import {

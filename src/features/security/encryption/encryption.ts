@@ -23,7 +23,7 @@ import type { Configuration } from '../../../agent/configuration/configuration.t
 import type { HostId } from '../../../gossip/identity.ts'
 import type { MemberView } from '../../../gossip/view.ts'
 import { isExpectedBack } from '../../../gossip/role.ts'
-import { errorMessage } from '../../../base/error-details.ts'
+import { errorMessage } from '../../../base/text/error-details.ts'
 import type { OperatorError } from '../../../agent/failure.ts'
 import { LastingConditions } from '../../../agent/events/lasting-conditions.ts'
 import type { Log } from '../../../agent/events/log.ts'

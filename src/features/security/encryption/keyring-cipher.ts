@@ -14,7 +14,7 @@ import {
   PLAINTEXT_CIPHER,
   type TransportCipher,
 } from '../../../agent/net/transport-cipher.ts'
-import { errorCodes, errorMessage } from '../../../base/error-details.ts'
+import { errorCodes, errorMessage } from '../../../base/text/error-details.ts'
 import { generateKey, type Key, type Keyring, type Mode } from '../../../agent/keys/keyring.ts'
 import { DatagramOpener } from './datagram-opener.ts'
 import type { TrafficRejections } from './traffic-rejections.ts'

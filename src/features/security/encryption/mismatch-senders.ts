@@ -1,5 +1,5 @@
 /** Whose address a message with another key came from. Nothing else in it can be trusted. */
-import { BoundedMap } from '../../../base/bounded-map.ts'
+import { BoundedMap } from '../../../base/collections/bounded-map.ts'
 import type { Address, Millis } from '../../../base/machine.ts'
 import { getLastKnownAddress, lookUpInView } from '../../../cluster/record/member-address.ts'
 import { findSoleInitialMember, type RingRecord } from '../../../cluster/record/record.ts'

@@ -11,7 +11,7 @@ import type { Socket } from 'node:net'
 import { connect, createSecureContext, TLSSocket } from 'node:tls'
 import type { TLSSocketOptions, TlsOptions } from 'node:tls'
 import type { HostAndPort } from '../../../agent/net/endpoints.ts'
-import { errorCodes } from '../../../base/error-details.ts'
+import { errorCodes } from '../../../base/text/error-details.ts'
 import type { ClusterKey } from './session.ts'
 
 /** The first byte of a TLS connection. A gossip frame begins with 0, and data RPC with `M`. */

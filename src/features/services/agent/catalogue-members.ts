@@ -4,7 +4,7 @@ import {
   SERVICES_METADATA_KEY,
   UNHEALTHY_SERVICES_METADATA_KEY,
 } from '../../../base/metadata-keys.ts'
-import { hasSameItems } from '../../../base/same-items.ts'
+import { hasSameItems } from '../../../base/collections/same-items.ts'
 import { buildHostView } from '../../../gossip/build-view.ts'
 import { SELF, type MemberIndex, type ReadonlyMemberTable } from '../../../gossip/table/members.ts'
 import type { MemberView } from '../../../gossip/view.ts'

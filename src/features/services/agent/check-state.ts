@@ -3,7 +3,7 @@ import type { Millis } from '../../../base/machine.ts'
 import type { TextSource } from '../../../reports/check-output.ts'
 import type { CheckStatus } from '../../../reports/metadata/service-health-metadata.ts'
 import type { CheckPolicy } from './registration.ts'
-import { errorMessage } from '../../../base/error-details.ts'
+import { errorMessage } from '../../../base/text/error-details.ts'
 
 export interface CheckResult extends TextSource {
   readonly status: CheckStatus

@@ -8,7 +8,7 @@ import { lookup } from 'node:dns/promises'
 import { BlockList, isIPv6 } from 'node:net'
 import { OperatorError } from '../../../agent/failure.ts'
 import { isLocalAddress } from '../../../agent/net/advertised-address.ts'
-import { msg, setting } from '../../../base/message.ts'
+import { msg, setting } from '../../../base/text/message.ts'
 
 /** A connection to one of these reaches this host. */
 const UNSPECIFIED_ADDRESSES = ['0.0.0.0', '::']

@@ -5,7 +5,7 @@
  */
 import { connect, type Socket } from 'node:net'
 import type { Millis } from '../../../base/machine.ts'
-import { errorMessage } from '../../../base/error-details.ts'
+import { errorMessage } from '../../../base/text/error-details.ts'
 import type { Scope } from '../../../agent/system/scope.ts'
 
 /** If the server closes a connection within this time, the next one is delayed by as much. */

@@ -1,6 +1,6 @@
 /** Schedules one health check: polls its probe, or expires its TTL. */
 import { monotonic } from '../../../agent/system/clock.ts'
-import { redactSecrets } from '../../../base/secrets.ts'
+import { redactSecrets } from '../../../base/text/secrets.ts'
 import { CheckState, type CheckResult, toFailedResult } from './check-state.ts'
 import type { CheckTargets } from './check-targets.ts'
 import type { CheckDefinition } from './registration.ts'

@@ -1,7 +1,7 @@
 /** The `/v1/services` routes: list, register and deregister services, and report their health. */
 import { joinAddress } from '../../../base/address.ts'
-import { formatList } from '../../../base/format-list.ts'
-import { command, msg } from '../../../base/message.ts'
+import { formatList } from '../../../base/text/format-list.ts'
+import { command, msg } from '../../../base/text/message.ts'
 import type { ServiceInstance } from '../../../reports/service-instances.ts'
 import { OperatorError } from '../../../agent/failure.ts'
 import { HttpResponse } from '../../../agent/api/http-response.ts'

@@ -12,7 +12,7 @@ import { markAgentText } from '../../../reports/check-output.ts'
 import { createFinding } from '../../../reports/finding.ts'
 import { splitAddress } from '../../../base/address.ts'
 import type { Address, Millis } from '../../../base/machine.ts'
-import { errorMessage } from '../../../base/error-details.ts'
+import { errorMessage } from '../../../base/text/error-details.ts'
 import { SERVICE_DRAIN_DELAY_MS } from '../../../reports/service-instances.ts'
 import { MAX_SERVICES } from '../../../reports/metadata/service-codecs.ts'
 import {

@@ -2,11 +2,11 @@
  * Implements `murmur services` and `murmur service`, which list and manage the service instances
  * registered with agents.
  */
-import { command, msg, renderMessage } from '../../../base/message.ts'
+import { command, msg, renderMessage } from '../../../base/text/message.ts'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { compareNatural } from '../../../base/natural-order.ts'
-import { escapeDeep, escapeText } from '../../../base/escape-text.ts'
-import type { ServiceEntry } from '../../../client/response-schemas.ts'
+import { compareNatural } from '../../../base/text/natural-order.ts'
+import { escapeDeep, escapeText } from '../../../base/text/escape-text.ts'
+import type { ServiceEntry } from '../../../client/api/response-schemas.ts'
 import { REJOIN_MS, SERVICE_DRAIN_DELAY_MS } from '../../../reports/service-instances.ts'
 import type { QueryOptions } from '../../../cli/query-options.ts'
 import { callAgent, RESPONSE_TIMEOUT_MS, shortUrl } from '../../../cli/client/api.ts'

@@ -16,7 +16,7 @@ import {
   sleepUnlessAborted,
   type Deferred,
 } from '../../../agent/system/deferred.ts'
-import { errorMessage } from '../../../base/error-details.ts'
+import { errorMessage } from '../../../base/text/error-details.ts'
 import { WORK_STOP_MS } from '../../../cluster/lock-durations.ts'
 import { CALLBACK_TIMEOUT_MS } from '../../locks/agent/lead.ts'
 import { LockError } from '../../locks/agent/lock-error.ts'

@@ -9,7 +9,7 @@
  * Without the bound, one of three participants could get half of 16 shards. The price is that a
  * join or leave also moves a few shards between other participants.
  */
-import { decodePrefix, checked, list, struct, type Infer } from '../../../base/codec.ts'
+import { decodePrefix, checked, list, struct, type Infer } from '../../../base/wire/codec.ts'
 import { scramble } from '../../../base/random.ts'
 import type { Member } from '../../../ring/member.ts'
 import type { Ring } from '../../../ring/ring.ts'

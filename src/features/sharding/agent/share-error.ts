@@ -1,5 +1,5 @@
 /** Errors of shared groups, each with advice for the application on what to do next. */
-import { msg, setting } from '../../../base/message.ts'
+import { msg, setting } from '../../../base/text/message.ts'
 import { AdvisedError, type AdviceByCode } from '../../../agent/advised-error.ts'
 
 const ADVICE_BY_CODE = {

@@ -9,9 +9,9 @@ import {
   union,
   varint,
   type Infer,
-} from '../../../base/codec.ts'
-import { errorMessage } from '../../../base/error-details.ts'
-import { tryParseJson } from '../../../base/json.ts'
+} from '../../../base/wire/codec.ts'
+import { errorMessage } from '../../../base/text/error-details.ts'
+import { tryParseJson } from '../../../base/wire/json.ts'
 import { utf8Length } from '../../../base/utf8.ts'
 import { MAX_RPC_PAYLOAD_BYTES } from '../../../base/rpc.ts'
 import { MAX_NAME_BYTES } from '../../../gossip/identity.ts'

@@ -2,7 +2,7 @@
  * Helpers that run `murmur doctor` and other CLI commands against a host of the simulated network.
  */
 import { openApi } from '../../../../src/agent/api/server.ts'
-import { getStepCommand, type AdvisedStep } from '../../../../src/base/advice.ts'
+import { getStepCommand, type AdvisedStep } from '../../../../src/base/text/advice.ts'
 import { assertDefined } from '../../../../src/base/assert.ts'
 import { observeUnmetSeeds, SEED_WAIT_MS } from '../../../../src/agent/operator/silent-seeds.ts'
 import { runCli } from '../../../../src/cli/run.ts'

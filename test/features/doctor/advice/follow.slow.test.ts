@@ -5,7 +5,7 @@
  * have two holders at any time.
  */
 import { describe, expect, test } from '@jest/globals'
-import { formatSteps, type AdvisedStep } from '../../../../src/base/advice.ts'
+import { formatSteps, type AdvisedStep } from '../../../../src/base/text/advice.ts'
 import type { Finding } from '../../../../src/reports/finding.ts'
 import { assertDefined } from '../../../../src/base/assert.ts'
 import { diagnoseHost, listStepLabels, runChecksAt, runCliAt } from './findings.ts'

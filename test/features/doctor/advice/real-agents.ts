@@ -11,7 +11,7 @@ import { createBaseProgram } from '../../../../src/cli/base-program.ts'
 import { Client } from '../../../../src/client/client.ts'
 import { runCli } from '../../../../src/cli/run.ts'
 import { runAgent, type Agent } from '../../../../src/compose/agent.ts'
-import type { RouteResponse } from '../../../../src/client/route-types.ts'
+import type { RouteResponse } from '../../../../src/client/api/route-types.ts'
 import { FakeContext } from '../../../cli/fake-context.ts'
 import { until } from '../../../harness/until.ts'
 

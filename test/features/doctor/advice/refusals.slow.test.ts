@@ -4,8 +4,8 @@
  */
 import { expect, test } from '@jest/globals'
 import * as v from 'valibot'
-import type { AdvisedStep } from '../../../../src/base/advice.ts'
-import { decodeAdviceSteps } from '../../../../src/base/advice-json.ts'
+import type { AdvisedStep } from '../../../../src/base/text/advice.ts'
+import { decodeAdviceSteps } from '../../../../src/base/text/advice-json.ts'
 import { assertDefined } from '../../../../src/base/assert.ts'
 import type { VirtualHost } from '../../../../simulations/engine/host.ts'
 import type { World } from '../../../../simulations/engine/world.ts'

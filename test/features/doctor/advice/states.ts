@@ -7,7 +7,7 @@ import {
   FINDINGS_METADATA_KEY,
   MISSED_WRITES_METADATA_KEY,
 } from '../../../../src/base/metadata-keys.ts'
-import { createAdvice } from '../../../../src/base/advice.ts'
+import { createAdvice } from '../../../../src/base/text/advice.ts'
 import { reportRejection } from '../../../../src/agent/joining/rejection.ts'
 import { isLockEvent } from '../../../../src/locks/lock-event.ts'
 import type { RingRecord } from '../../../../src/cluster/record/record.ts'

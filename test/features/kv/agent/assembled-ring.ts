@@ -9,7 +9,7 @@ import {
   type DataAgentOptions,
 } from '../../../../simulations/swarm/ring/simulated-parts/data-agent.ts'
 import type { RowStore } from '../../../../simulations/swarm/ring/simulated-parts/row-store.ts'
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../src/base/settings/consistency-level.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import { FINDINGS_METADATA_KEY, REPAIR_METADATA_KEY } from '../../../../src/base/metadata-keys.ts'
 import { Random } from '../../../../src/base/random.ts'

@@ -35,7 +35,7 @@ import {
   addValueChecksum,
   stripValueChecksum,
 } from '../../../../src/features/kv/agent/checksummed-storage.ts'
-import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
 import { encodeUtf8 } from '../../../../src/base/utf8.ts'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
 import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.ts'

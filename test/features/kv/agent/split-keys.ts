@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { readManifestName } from '../../../../src/agent/disk/leveldb/level-manifest.ts'
 import { readLog } from '../../../../src/agent/disk/leveldb/log-check.ts'
-import { Reader } from '../../../../src/base/bytes.ts'
+import { Reader } from '../../../../src/base/wire/bytes.ts'
 
 const TAG_NEW_TABLE = 7
 /** The fields that follow each tag: n for a number, and b for bytes. */

@@ -1,8 +1,8 @@
 /** Tests how many rows of clients are being written at once, and how many start in one turn. */
 import { expect, test } from '@jest/globals'
-import { ByteSemaphore } from '../../../../src/base/byte-semaphore.ts'
+import { ByteSemaphore } from '../../../../src/base/collections/byte-semaphore.ts'
 import { MAX_IN_FLIGHT_ROW_BYTES } from '../../../../src/features/kv/core/row.ts'
-import { MAX_API_BATCH_ROWS } from '../../../../src/client/request-schemas.ts'
+import { MAX_API_BATCH_ROWS } from '../../../../src/client/api/request-schemas.ts'
 import { serveIndependentWrites } from '../../../../src/features/kv/agent/independent-writes.ts'
 import { serveBatch } from '../../../../src/features/kv/agent/row-batches.ts'
 import { ROWS_PER_TURN, RowSlicer } from '../../../../src/features/kv/agent/row-slicer.ts'

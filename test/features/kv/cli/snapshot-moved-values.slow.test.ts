@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import * as v from 'valibot'
 import { Client } from '../../../../src/client/client.ts'
-import { snapshotLines } from '../../../../src/client/snapshot-lines.ts'
+import { snapshotLines } from '../../../../src/client/api/snapshot-lines.ts'
 import { getAgentPorts } from '../../../../src/features/local-cluster/cli/ports.ts'
 import { ensureBuilt, freeBasePort, LiveCluster } from '../../../harness/live-cluster.ts'
 import { MovedValues } from '../../../harness/moved-values.ts'

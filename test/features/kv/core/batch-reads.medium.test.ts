@@ -2,7 +2,7 @@
 import { expect, jest, test } from '@jest/globals'
 import * as fc from 'fast-check'
 import { assertDefined } from '../../../../src/base/assert.ts'
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../src/base/settings/consistency-level.ts'
 import { MAX_RPC_PAYLOAD_BYTES } from '../../../../src/base/rpc.ts'
 import { encodeUtf8 } from '../../../../src/base/utf8.ts'
 import { HEDGE_DELAY_MS } from '../../../../src/features/kv/core/requests/attempt-targets.ts'

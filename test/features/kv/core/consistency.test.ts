@@ -11,7 +11,7 @@ import {
 import {
   CONSISTENCY_LEVELS,
   type ConsistencyLevel,
-} from '../../../../src/base/consistency-level.ts'
+} from '../../../../src/base/settings/consistency-level.ts'
 import type { Member } from '../../../../src/ring/member.ts'
 import {
   networkTopologyStrategy,

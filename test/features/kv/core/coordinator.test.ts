@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
 import { assertDefined } from '../../../../src/base/assert.ts'
 import { encodeUtf8 } from '../../../../src/base/utf8.ts'
 import {
@@ -12,7 +12,7 @@ import {
   type CoordinatorEffect,
 } from '../../../../src/features/kv/core/requests/coordinator.ts'
 import type { RowOperationOutcome } from '../../../../src/features/kv/core/requests/coordinator.ts'
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../src/base/settings/consistency-level.ts'
 import type {
   ReplicaResponse,
   ReplicaCommand,

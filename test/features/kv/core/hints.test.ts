@@ -4,7 +4,7 @@
  */
 import { expect, jest, test } from '@jest/globals'
 import { assertDefined } from '../../../../src/base/assert.ts'
-import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
 import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.ts'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
 import { ALL_ROWS, encodeRowKey } from '../../../../src/features/kv/core/row.ts'

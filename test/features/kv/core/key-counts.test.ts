@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals'
-import { KEY_MEASURES, type KeyMeasure } from '../../../../src/base/key-sample-limits.ts'
+import { KEY_MEASURES, type KeyMeasure } from '../../../../src/base/settings/key-sample-limits.ts'
 import { Random } from '../../../../src/base/random.ts'
 import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.ts'
 import {

@@ -1,7 +1,7 @@
 /** Compares the merged scan of several stores with a simple map model. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
 import { mergeScans } from '../../../../src/features/kv/core/store/merge-scans.ts'
 import type { Entry } from '../../../../src/base/storage.ts'
 import { encodeRowVersion } from '../../../../src/features/kv/core/version.ts'

@@ -5,14 +5,14 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
 import { encodeUtf8 } from '../../../../src/base/utf8.ts'
 import {
   Coordinator,
   type CoordinatorEffect,
   type RowOperationOutcome,
 } from '../../../../src/features/kv/core/requests/coordinator.ts'
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../src/base/settings/consistency-level.ts'
 import type {
   ReplicaResponse,
   ReplicaCommand,

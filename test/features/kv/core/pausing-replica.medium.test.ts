@@ -1,6 +1,6 @@
 /** Tests that no request waits for a slow replica that others can stand in for, and what that costs. */
 import { expect, test } from '@jest/globals'
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../src/base/settings/consistency-level.ts'
 import type { Millis } from '../../../../src/base/machine.ts'
 import { Random } from '../../../../src/base/random.ts'
 import { describeResult } from './data-cluster/clients.ts'

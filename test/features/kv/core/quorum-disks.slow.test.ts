@@ -4,8 +4,8 @@
  */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../../src/base/assert.ts'
-import { compareBytes } from '../../../../src/base/byte-order.ts'
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
+import type { ConsistencyLevel } from '../../../../src/base/settings/consistency-level.ts'
 import { Random } from '../../../../src/base/random.ts'
 import { StopSignal } from '../../../../src/base/timers.ts'
 import type { RingChange } from '../../../../src/cluster/change-request.ts'

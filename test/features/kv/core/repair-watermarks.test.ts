@@ -1,7 +1,7 @@
 /** Compares the range map of repair watermarks with a simple per-key model under random updates. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
 import { Random } from '../../../../src/base/random.ts'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
 import {

@@ -4,7 +4,7 @@ import {
   CLEANED_METADATA_KEY,
   REPLICA_STATE_METADATA_KEY,
 } from '../../../../src/base/metadata-keys.ts'
-import { DEFAULT_ROW_TIMEOUT_MS } from '../../../../src/base/row-timeout.ts'
+import { DEFAULT_ROW_TIMEOUT_MS } from '../../../../src/base/settings/row-timeout.ts'
 import type { Entry } from '../../../../src/base/storage.ts'
 import { encodeUtf8, readUtf8 } from '../../../../src/base/utf8.ts'
 import { findObsoleteRanges } from '../../../../src/cluster/changes/streaming/range-cleanup.ts'

@@ -1,7 +1,7 @@
 /** Tests which fencing tokens a guarded row accepts, and how two versions of a row merge. */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
 import {
   mergeVersions,
   findRejectingFence,

@@ -1,7 +1,7 @@
 /** Tests the binary encoding of rows, the order of storage keys, and version merging. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
 import {
   pickNewerVersion,
   decodeRowEntry,

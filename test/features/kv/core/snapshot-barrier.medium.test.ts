@@ -1,7 +1,7 @@
 /** Tests that a snapshot shows one point in time, and what its barrier costs clients. */
 import { expect, test } from '@jest/globals'
 import { assertDefined, at } from '../../../../src/base/assert.ts'
-import type { ConsistencyLevel } from '../../../../src/base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../src/base/settings/consistency-level.ts'
 import { Random } from '../../../../src/base/random.ts'
 import { readUtf8 } from '../../../../src/base/utf8.ts'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'

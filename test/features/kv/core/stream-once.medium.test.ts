@@ -1,6 +1,6 @@
 /** Tests that streaming sends rows once, and still merges everything that its sources have. */
 import { expect, test } from '@jest/globals'
-import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
 import { countEntryBytes, StorageError, type Entry } from '../../../../src/base/storage.ts'
 import { createChangePreview } from '../../../../src/cluster/changes/preview/dry-run.ts'
 import { ALL_ROWS } from '../../../../src/features/kv/core/row.ts'

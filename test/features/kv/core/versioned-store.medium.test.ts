@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { compareBytes } from '../../../../src/base/byte-order.ts'
+import { compareBytes } from '../../../../src/base/wire/byte-order.ts'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
 import { WATERMARK_KEYS_SPAN } from '../../../../src/features/kv/core/store/repair-watermarks.ts'
 import { MAX_GROUP_COMMIT_BYTES } from '../../../../src/features/kv/core/store/commit-queue.ts'

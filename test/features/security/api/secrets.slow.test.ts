@@ -15,12 +15,16 @@ import type { EmittedEvent } from '../../../../src/agent/events/event-types.ts'
 import { createLog } from '../../../../src/agent/events/log.ts'
 import { encodeJoinToken } from '../../../../src/agent/keys/join-token.ts'
 import { createKey } from '../../../../src/agent/keys/keyring.ts'
-import { flagName, getEnvironmentVariable, type Setting } from '../../../../src/base/settings.ts'
+import {
+  flagName,
+  getEnvironmentVariable,
+  type Setting,
+} from '../../../../src/base/settings/settings.ts'
 import { buildProgram } from '../../../../src/cli/program.ts'
 import { runCli } from '../../../../src/cli/run.ts'
 import { getCommandPath, UNGUARDED_ARGUMENTS } from '../../../../src/cli/token-guard.ts'
-import type { RouteDeclaration } from '../../../../src/client/route-declaration.ts'
-import { routes } from '../../../../src/client/routes.ts'
+import type { RouteDeclaration } from '../../../../src/client/api/route-declaration.ts'
+import { routes } from '../../../../src/client/api/routes.ts'
 import { runAgent, type Agent } from '../../../../src/compose/agent.ts'
 import { DISCOVERY_ROUTES } from '../../../../src/features/consul/agent/discovery.ts'
 import {

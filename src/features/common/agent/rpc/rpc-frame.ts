@@ -4,7 +4,7 @@
  * After a frame with a wrong one the connection is closed, because the next frame cannot be found.
  */
 import { crc32 } from 'node:zlib'
-import { readUint32 } from '../../../../base/bytes.ts'
+import { readUint32 } from '../../../../base/wire/bytes.ts'
 import { MAX_RPC_PAYLOAD_BYTES } from '../../../../base/rpc.ts'
 import { ReassemblyBuffer } from '../../../../agent/net/reassembly-buffer.ts'
 

@@ -3,7 +3,13 @@
  * starts with, so that both protocols can share a port. The node's identity follows, so that nodes
  * of different clusters never exchange rows.
  */
-import { decodePrefix, encodeToBytes, struct, text, type Infer } from '../../../../base/codec.ts'
+import {
+  decodePrefix,
+  encodeToBytes,
+  struct,
+  text,
+  type Infer,
+} from '../../../../base/wire/codec.ts'
 
 /** A gossip frame starts with its length, which is at most 1 MiB, so its first byte is always 0. */
 export const RPC_MAGIC = Buffer.from('MURMdat1', 'latin1')

@@ -3,8 +3,8 @@
  * `waitUntilWritable`, which bounds the memory used by unsent bytes.
  */
 import type { Socket } from 'node:net'
-import { compareBytes } from '../../../../base/byte-order.ts'
-import { errorCodes } from '../../../../base/error-details.ts'
+import { compareBytes } from '../../../../base/wire/byte-order.ts'
+import { errorCodes } from '../../../../base/text/error-details.ts'
 import { CoalescingWriter } from '../../../../agent/net/coalescing-writer.ts'
 import { MAX_RPC_FRAME_BYTES, RpcFrameDecoder, encodeRpcFrame } from './rpc-frame.ts'
 import type { Frame, FrameKind, FrameFault } from './rpc-frame.ts'

@@ -22,7 +22,7 @@ import { ClientConnection } from './rpc-client.ts'
 import type { RpcHandshake } from './rpc-handshake.ts'
 import { RPC_MAGIC } from './rpc-handshake.ts'
 import type { Traffic } from './rpc-socket.ts'
-import { checkOptions, type OptionNames } from '../../../../base/option-names.ts'
+import { checkOptions, type OptionNames } from '../../../../base/settings/option-names.ts'
 
 /**
  * Enough for two lanes to each node of a 1,000-node cluster. At the limit, opening a connection

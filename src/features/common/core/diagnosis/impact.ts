@@ -1,5 +1,5 @@
 /** Combines the impact of several findings. The CLI and the dashboard use it too. */
-import { formatList } from '../../../../base/format-list.ts'
+import { formatList } from '../../../../base/text/format-list.ts'
 import { sumOverKeyspaces, type SummableFinding } from './keyspace-sums.ts'
 
 interface WithImpact extends SummableFinding {

@@ -1,5 +1,5 @@
 /** An outage has a finding for each keyspace. A summary that has room for one shows their sum. */
-import { formatList } from '../../../../base/format-list.ts'
+import { formatList } from '../../../../base/text/format-list.ts'
 import {
   RANGE_FINDINGS,
   type KeyspaceAvailability,

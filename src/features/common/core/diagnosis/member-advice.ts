@@ -3,7 +3,7 @@
  * replica and a vote, and a restarted member serves no rows until a majority of the voters has
  * responded. Both are therefore advised only once the cluster can do without the member.
  */
-import { manualStep, waitStep, type AdvisedStep } from '../../../../base/advice.ts'
+import { manualStep, waitStep, type AdvisedStep } from '../../../../base/text/advice.ts'
 import type { HostId } from '../../../../gossip/identity.ts'
 import { findRingMember, getNodeName, type RingRecord } from '../../../../cluster/record/record.ts'
 import { getCommandLineName, listStepsToAbandonJoin } from '../../../../cluster/recovery-advice.ts'

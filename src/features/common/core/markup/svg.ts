@@ -2,8 +2,8 @@
  * Builds SVG markup as strings. Attributes keep their order, numbers are rounded to six decimals,
  * and text is escaped.
  */
-import { formatPercent } from '../../../../base/format-percent.ts'
-import { escapeText } from '../../../../base/escape-text.ts'
+import { formatPercent } from '../../../../base/text/format-percent.ts'
+import { escapeText } from '../../../../base/text/escape-text.ts'
 
 export type SvgAttributes = Readonly<Record<string, string | number>>
 

@@ -4,7 +4,7 @@
  * was received since it started, the connection may be dead. It is then retired: new requests use
  * another connection, and this one closes after its last call finishes.
  */
-import { InFlightMap } from '../../../../base/in-flight-map.ts'
+import { InFlightMap } from '../../../../base/collections/in-flight-map.ts'
 import { NEVER, type Millis } from '../../../../base/machine.ts'
 import type { RpcError } from '../../../../base/rpc.ts'
 import type { ServiceClock } from '../../../../base/timers.ts'

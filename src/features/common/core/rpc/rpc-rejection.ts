@@ -2,7 +2,7 @@
 import { ServiceRejection, RpcError } from '../../../../base/rpc.ts'
 import { CorruptRowError, StorageError } from '../../../../base/storage.ts'
 import { encodeUtf8, readUtf8 } from '../../../../base/utf8.ts'
-import { errorMessage } from '../../../../base/error-details.ts'
+import { errorMessage } from '../../../../base/text/error-details.ts'
 
 export function encodeRpcRejection(error: unknown): readonly [head: Uint8Array, body: Uint8Array] {
   return [encodeUtf8(getErrorCode(error)), encodeUtf8(errorMessage(error))]

@@ -1,11 +1,11 @@
 /** The dialog for one change: it previews the effect, then submits the change. */
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import * as v from 'valibot'
-import type { PreviewResponse } from '../../../../client/change-schemas.ts'
+import type { PreviewResponse } from '../../../../client/api/change-schemas.ts'
 import { ClientError } from '../../../../client/client-error.ts'
-import { CLUSTER_ID_HEADER, HOST_ID_HEADER } from '../../../../client/identity-headers.ts'
+import { CLUSTER_ID_HEADER, HOST_ID_HEADER } from '../../../../client/api/identity-headers.ts'
 import { DROP_WAIT_MS } from '../../../../client/keyspace-drop.ts'
-import { getResponseSchema, type HttpRequestSpec } from '../../../../client/route-types.ts'
+import { getResponseSchema, type HttpRequestSpec } from '../../../../client/api/route-types.ts'
 import {
   isErrorResponse,
   formatRequestError,

@@ -2,14 +2,14 @@
  * The changes that the dashboard offers. Each draft describes the fields of its dialog and builds
  * the API request from their values.
  */
-import { decodeChangeLabel, toCommandLabel } from '../../../../base/change-labels.ts'
-import { escapeText } from '../../../../base/escape-text.ts'
-import { shellQuote } from '../../../../base/shell-quote.ts'
-import type { NodeResponse } from '../../../../client/response-schemas.ts'
-import { parseReplicationOption } from '../../../../base/replication-option.ts'
+import { decodeChangeLabel, toCommandLabel } from '../../../../base/text/change-labels.ts'
+import { escapeText } from '../../../../base/text/escape-text.ts'
+import { shellQuote } from '../../../../base/text/shell-quote.ts'
+import type { NodeResponse } from '../../../../client/api/response-schemas.ts'
+import { parseReplicationOption } from '../../../../base/settings/replication-option.ts'
 import { listDataDatacenters } from '../../../../client/replication-factors.ts'
-import { buildHttpRequest, type HttpRequestSpec } from '../../../../client/route-types.ts'
-import type { ChangeBody } from '../../../../client/request-schemas.ts'
+import { buildHttpRequest, type HttpRequestSpec } from '../../../../client/api/route-types.ts'
+import type { ChangeBody } from '../../../../client/api/request-schemas.ts'
 
 export interface ChangeDraft {
   readonly title: string

@@ -12,7 +12,7 @@ import {
   summarizeStreams,
 } from '../../../../cli/layout/planned-streams.ts'
 import { formatWarnings } from '../../../../cli/layout/warnings.ts'
-import type { PreviewResponse } from '../../../../client/change-schemas.ts'
+import type { PreviewResponse } from '../../../../client/api/change-schemas.ts'
 import { formatOptionalBytes, formatShare } from '../format.ts'
 import { AgentMessage } from '../message.tsx'
 import { Table } from '../table.tsx'

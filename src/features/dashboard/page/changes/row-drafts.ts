@@ -1,5 +1,5 @@
 /** Drafts for writing and deleting a single row. */
-import { buildHttpRequest } from '../../../../client/route-types.ts'
+import { buildHttpRequest } from '../../../../client/api/route-types.ts'
 import { formatCommandWithText, type ChangeDraft } from './draft.ts'
 
 export interface RowRef {

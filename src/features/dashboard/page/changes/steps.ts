@@ -2,7 +2,7 @@
  * Maps the steps of a doctor's finding to the first change that the dashboard can submit. A down
  * node gets none: it should be restarted on its host, and a button to remove it would mislead.
  */
-import type { DoctorResponse, MovesResponse } from '../../../../client/change-schemas.ts'
+import type { DoctorResponse, MovesResponse } from '../../../../client/api/change-schemas.ts'
 import { cancelDraft, bootstrapDraft, rebalanceDraft, type ChangeDraft } from './draft.ts'
 
 type Finding = DoctorResponse['findings'][number]

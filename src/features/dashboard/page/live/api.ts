@@ -16,8 +16,8 @@ import {
   type ResponseSchema,
   type RouteInput,
   type HttpRequestSpec,
-} from '../../../../client/route-types.ts'
-import type { Route } from '../../../../client/routes.ts'
+} from '../../../../client/api/route-types.ts'
+import type { Route } from '../../../../client/api/routes.ts'
 
 /** The key of the token in the session storage, which the browser clears when the tab is closed. */
 const TOKEN_STORAGE_KEY = 'murmur.token'

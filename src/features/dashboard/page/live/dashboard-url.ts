@@ -1,5 +1,5 @@
 import { isLoopback, splitAddress } from '../../../../base/address.ts'
-import type { InfoResponse } from '../../../../client/response-schemas.ts'
+import type { InfoResponse } from '../../../../client/api/response-schemas.ts'
 import type { ViewNode } from './view.ts'
 
 /**

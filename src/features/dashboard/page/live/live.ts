@@ -6,7 +6,7 @@ import { EventParser } from '../../../../client/event-parser.ts'
 import { streamText } from '../../../../client/response-stream.ts'
 import { parseDisplayEvent, type DisplayEvent } from '../../../../cli/layout/event-text.ts'
 import type { ClientError } from '../../../../client/client-error.ts'
-import { buildHttpRequest } from '../../../../client/route-types.ts'
+import { buildHttpRequest } from '../../../../client/api/route-types.ts'
 import { appendEvents } from '../past/history.ts'
 import { DISPLAYED_EVENT_KINDS } from '../../../../cli/layout/event-phrases.ts'
 import {

@@ -6,8 +6,8 @@ import {
   buildHttpRequest,
   type ResponseSchema,
   type RouteInput,
-} from '../../../../client/route-types.ts'
-import type { Route } from '../../../../client/routes.ts'
+} from '../../../../client/api/route-types.ts'
+import type { Route } from '../../../../client/api/routes.ts'
 import { callApi, isErrorResponse } from './api.ts'
 
 interface QueryResult<T> {

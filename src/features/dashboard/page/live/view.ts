@@ -1,12 +1,12 @@
 /** The view: a snapshot of everything that one agent reports about its cluster. */
 import type * as v from 'valibot'
-import type { InfoResponse, RepairStatusResponse } from '../../../../client/response-schemas.ts'
+import type { InfoResponse, RepairStatusResponse } from '../../../../client/api/response-schemas.ts'
 import type {
   ClusterResponse,
   DoctorResponse,
   MovesResponse,
-} from '../../../../client/change-schemas.ts'
-import type { ResponseSchema } from '../../../../client/route-types.ts'
+} from '../../../../client/api/change-schemas.ts'
+import type { ResponseSchema } from '../../../../client/api/route-types.ts'
 import { getAgentTime, callApi } from './api.ts'
 
 export type Status = v.InferOutput<ResponseSchema<'GET /v1/status'>>

@@ -1,5 +1,5 @@
 /** Selects the nodes whose ownership is drawn before and after a change. */
-import { compareNatural } from '../../../../base/natural-order.ts'
+import { compareNatural } from '../../../../base/text/natural-order.ts'
 import { hasGained, hasHandedOver, type OwnershipChange } from '../../../common/cli/change-steps.ts'
 
 /** Of a larger ring, only the nodes whose ownership has changed most are shown. */

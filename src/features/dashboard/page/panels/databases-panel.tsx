@@ -1,5 +1,5 @@
 /** The current and previous primary of each PostgreSQL database. Hidden if Patroni is not used. */
-import { formatDatabaseName } from '../../../../client/database-schemas.ts'
+import { formatDatabaseName } from '../../../../client/api/database-schemas.ts'
 import { useApi } from '../live/use-api.ts'
 import { Table } from '../table.tsx'
 import { formatCoarseAge } from '../format.ts'

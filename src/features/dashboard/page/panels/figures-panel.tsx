@@ -1,6 +1,6 @@
 /** Tiles with the key figures. Those about ranges and requests appear only if they apply. */
 import { useRef } from 'preact/hooks'
-import { formatBytes } from '../../../../base/quantity.ts'
+import { formatBytes } from '../../../../base/text/quantity.ts'
 import { storesData, type DashboardView } from '../live/view.ts'
 import { formatOptionalBytes } from '../format.ts'
 import { countNodesUp } from './nodes-up.ts'

@@ -8,7 +8,7 @@ import {
   formatToleranceWithHint,
   type Headline,
 } from '../../../common/cli/headline.ts'
-import { msg } from '../../../../base/message.ts'
+import { msg } from '../../../../base/text/message.ts'
 import { formatWaitReasons } from '../../../../cli/layout/names.ts'
 import { countNodes } from '../../../../base/node-counts.ts'
 import { ChangeButton } from '../changes/operate.tsx'

@@ -2,9 +2,9 @@
  * The range movements and pending change requests, with their estimated completion and what each is
  * waiting for.
  */
-import { decodeChangeLabel, toCommandLabel } from '../../../../base/change-labels.ts'
-import { formatBytes, formatSeconds } from '../../../../base/quantity.ts'
-import type { MovesResponse } from '../../../../client/change-schemas.ts'
+import { decodeChangeLabel, toCommandLabel } from '../../../../base/text/change-labels.ts'
+import { formatBytes, formatSeconds } from '../../../../base/text/quantity.ts'
+import type { MovesResponse } from '../../../../client/api/change-schemas.ts'
 import { cancelDraft } from '../changes/draft.ts'
 import { ChangeButton } from '../changes/operate.tsx'
 import { getAgentTime } from '../live/api.ts'

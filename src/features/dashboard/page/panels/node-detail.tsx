@@ -3,7 +3,7 @@
  * evidence in order.
  */
 import { findOutages, findUpSince, type OutagePeriod } from './outages.ts'
-import type { Explanation } from '../../../../client/response-schemas.ts'
+import type { Explanation } from '../../../../client/api/response-schemas.ts'
 import { describeOutageCause } from '../../../../cli/layout/outage-causes.ts'
 import { describeSuspicion, formatPhi } from '../../../../cli/layout/phi.ts'
 import { formatElapsed, formatMillis } from '../../../../cli/layout/time.ts'

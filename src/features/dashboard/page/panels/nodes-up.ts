@@ -1,6 +1,6 @@
 /** The figure "Nodes up". */
 import { getReplicaLiveness } from '../../../../base/store-status.ts'
-import type { NodeResponse } from '../../../../client/response-schemas.ts'
+import type { NodeResponse } from '../../../../client/api/response-schemas.ts'
 import { countNodes } from '../../../../base/node-counts.ts'
 
 /** Counts the nodes whose agent and store are up, among those that have not left. */

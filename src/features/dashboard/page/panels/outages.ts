@@ -1,5 +1,5 @@
 /** Derives a node's outages, and their causes, from the evidence about it. */
-import type { EvidenceEntry } from '../../../../client/response-schemas.ts'
+import type { EvidenceEntry } from '../../../../client/api/response-schemas.ts'
 
 export interface OutagePeriod {
   /** Epoch milliseconds. */

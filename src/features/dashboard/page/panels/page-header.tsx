@@ -2,7 +2,7 @@
  * The page header: the cluster, the agent whose view is shown, and links to the other agents'
  * dashboards.
  */
-import { compareNatural } from '../../../../base/natural-order.ts'
+import { compareNatural } from '../../../../base/text/natural-order.ts'
 import { getAgentTime, hasToken, setToken } from '../live/api.ts'
 import type { LiveState } from '../live/live.ts'
 import { getDashboardUrl } from '../live/dashboard-url.ts'

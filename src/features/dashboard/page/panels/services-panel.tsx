@@ -1,5 +1,5 @@
 /** The service instances, unhealthy ones first. Hidden if there are none. */
-import { compareNatural } from '../../../../base/natural-order.ts'
+import { compareNatural } from '../../../../base/text/natural-order.ts'
 import { useApi } from '../live/use-api.ts'
 import { Table } from '../table.tsx'
 

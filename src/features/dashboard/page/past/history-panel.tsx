@@ -3,7 +3,7 @@
  * slider selects an earlier time, which the ring panel then shows.
  */
 import { useState } from 'preact/hooks'
-import { compareNatural } from '../../../../base/natural-order.ts'
+import { compareNatural } from '../../../../base/text/natural-order.ts'
 import type { ViewNode } from '../live/view.ts'
 import { formatTimeOfDay } from '../format.ts'
 import { isUnavailable, findUnavailableIntervals, type HistoryEntry } from './history.ts'

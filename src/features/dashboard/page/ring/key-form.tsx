@@ -1,7 +1,7 @@
 /** A form that looks up the replicas of a key and shows each replica's version of the row. */
 import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { EndpointsResponse } from '../../../../client/response-schemas.ts'
+import type { EndpointsResponse } from '../../../../client/api/response-schemas.ts'
 import { formatRequestError } from '../live/api.ts'
 import { useApi } from '../live/use-api.ts'
 import { AgentMessage } from '../message.tsx'

@@ -2,8 +2,8 @@
  * Places the nodes on a circle inside the ring, grouped by datacenter and rack with gaps between
  * the groups, and places their labels so that none overlap.
  */
-import { compareNatural } from '../../../../base/natural-order.ts'
-import type { NodeResponse } from '../../../../client/response-schemas.ts'
+import { compareNatural } from '../../../../base/text/natural-order.ts'
+import type { NodeResponse } from '../../../../client/api/response-schemas.ts'
 import { pointAt } from './circle.ts'
 
 /** A node in the diagram, in its current or a past state. */

@@ -1,7 +1,7 @@
 /** Says in words what the ring diagram shows. */
-import { formatCount } from '../../../../base/quantity.ts'
+import { formatCount } from '../../../../base/text/quantity.ts'
 import { formatNameList } from '../../../../cli/layout/names.ts'
-import type { RangesResponse } from '../../../../client/response-schemas.ts'
+import type { RangesResponse } from '../../../../client/api/response-schemas.ts'
 import { formatShare } from '../format.ts'
 import type { DrawnNode } from './node-layout.ts'
 import type { MovingArc, RingArc } from '../../../../cli/layout/range-arcs.ts'

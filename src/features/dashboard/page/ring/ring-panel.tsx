@@ -2,7 +2,7 @@
  * The ring diagram for a keyspace, with its caption and legend, and a key lookup form.
  */
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
-import type { EndpointsResponse } from '../../../../client/response-schemas.ts'
+import type { EndpointsResponse } from '../../../../client/api/response-schemas.ts'
 import { createKeyspaceDraft, rebalanceDraft } from '../changes/draft.ts'
 import { ChangeButton } from '../changes/operate.tsx'
 import type { DashboardView } from '../live/view.ts'

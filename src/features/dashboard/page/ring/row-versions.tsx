@@ -1,5 +1,5 @@
 /** Each replica's version of a row, with buttons to write and delete the row. */
-import type { ReplicasResponse } from '../../../../client/row-schemas.ts'
+import type { ReplicasResponse } from '../../../../client/api/row-schemas.ts'
 import {
   describeReplicaVersion,
   formatReplicaValue,

@@ -30,7 +30,7 @@ import { encodeStoreStatus } from '../../../../reports/metadata/store-metadata.t
 import { STORE_STATUS_METADATA_KEY } from '../../../../base/metadata-keys.ts'
 import type { StreamProgress } from '../../../../cluster/changes/wire/streaming-metadata.ts'
 import type { RepairMetadata } from '../../../../reports/metadata/repair-metadata.ts'
-import { redactSecrets, stripUrl } from '../../../../base/secrets.ts'
+import { redactSecrets, stripUrl } from '../../../../base/text/secrets.ts'
 
 /**
  * A larger store gets larger repair segments, not more. Each round scans the list of segments, which

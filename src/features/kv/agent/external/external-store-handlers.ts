@@ -10,7 +10,7 @@
  */
 import type { ServerResponse } from 'node:http'
 import type { Millis } from '../../../../base/machine.ts'
-import { msg, setting } from '../../../../base/message.ts'
+import { msg, setting } from '../../../../base/text/message.ts'
 import { deferred, within } from '../../../../agent/system/deferred.ts'
 import { HttpResponse, ALREADY_SENT } from '../../../../agent/api/http-response.ts'
 import type { Handlers } from '../../../../agent/api/route-handler.ts'
@@ -22,7 +22,7 @@ import { subscribeToStoreOrders, toStoreTask } from './store-tasks.ts'
 import { adviseOnChangedStore } from '../../../common/core/diagnosis/member-advice.ts'
 import { assessOutage } from '../../../../reports/outage.ts'
 import { addClusterFlags } from '../../../../reports/start-flags.ts'
-import { errorMessage } from '../../../../base/error-details.ts'
+import { errorMessage } from '../../../../base/text/error-details.ts'
 
 /** How long to wait for the epoch that a store reports to reach the agent's disk. */
 const EPOCH_PERSIST_TIMEOUT_MS: Millis = 5000

@@ -8,7 +8,7 @@ import {
 } from '../../../../agent/api/responses/streaming-responses.ts'
 import type { Millis } from '../../../../base/machine.ts'
 import type { DataPlaneTask } from '../../../../client/client.ts'
-import type { DeepReadonly } from '../../../../client/response-types.ts'
+import type { DeepReadonly } from '../../../../client/api/response-types.ts'
 import {
   MoveNotifier,
   type MoveNotification,

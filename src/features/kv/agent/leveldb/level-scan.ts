@@ -11,8 +11,8 @@
 import type { LevelReader } from '../../../../agent/disk/leveldb/guarded-level.ts'
 import { SpanReader } from '../../../../agent/disk/leveldb/span-reader.ts'
 import { deferred } from '../../../../agent/system/deferred.ts'
-import { compareBytes } from '../../../../base/byte-order.ts'
-import { errorMessage } from '../../../../base/error-details.ts'
+import { compareBytes } from '../../../../base/wire/byte-order.ts'
+import { errorMessage } from '../../../../base/text/error-details.ts'
 import type { Change, Entry, OnScanYield, Span } from '../../../../base/storage.ts'
 import { toSortableText, type FormerBatch, type FormerRows } from './former-rows.ts'
 

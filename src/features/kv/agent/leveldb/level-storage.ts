@@ -44,7 +44,7 @@ import {
 import { measureFileBytes } from './log-preallocator.ts'
 import { ManifestGrowth } from './manifest-growth.ts'
 import { StoreHealer } from './store-healer.ts'
-import { checkOptions, type OptionNames } from '../../../../base/option-names.ts'
+import { checkOptions, type OptionNames } from '../../../../base/settings/option-names.ts'
 
 /** A marker file that exists once every value has a checksum. */
 const CHECKSUMS_COMPLETE_FILE = 'all-summed'

@@ -4,7 +4,7 @@
  * detected as corruption.
  */
 import { crc32 } from 'node:zlib'
-import { decodeBytes, encodeToBytes, struct, u48, type Infer } from '../../../../base/codec.ts'
+import { decodeBytes, encodeToBytes, struct, u48, type Infer } from '../../../../base/wire/codec.ts'
 import type { Change } from '../../../../base/storage.ts'
 import type { Logged, Position, Wal } from '../../core/wal.ts'
 import type { LevelReader } from '../../../../agent/disk/leveldb/guarded-level.ts'
@@ -16,7 +16,7 @@ import {
 import { createCorruptStoreError } from '../../../../agent/disk/leveldb/level-errors.ts'
 import { readSpan } from '../../../../agent/disk/leveldb/span-reader.ts'
 import { deleteSpan } from './level-engine.ts'
-import { checkOptions } from '../../../../base/option-names.ts'
+import { checkOptions } from '../../../../base/settings/option-names.ts'
 
 const CHECKSUM_BYTES = 4
 /** The key of the log's bounds. It sorts after every position. */

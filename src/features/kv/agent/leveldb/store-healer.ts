@@ -17,7 +17,7 @@ import type { LevelReader } from '../../../../agent/disk/leveldb/guarded-level.t
 import type { LevelFile } from '../../../../agent/disk/leveldb/level-file.ts'
 import { SpanReader } from '../../../../agent/disk/leveldb/span-reader.ts'
 import { monotonic } from '../../../../agent/system/clock.ts'
-import { compareBytes } from '../../../../base/byte-order.ts'
+import { compareBytes } from '../../../../base/wire/byte-order.ts'
 import { StorageError, type Change, type Entry, type Span } from '../../../../base/storage.ts'
 import { HEALED, writeHealingProgress, type HealingProgress } from './healing-record.ts'
 import { planHealing, type HealingStep } from './healing-steps.ts'

@@ -10,7 +10,7 @@
  * share a key with it.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { RouteInput } from '../../../../client/route-types.ts'
+import type { RouteInput } from '../../../../client/api/route-types.ts'
 import { callAgent, type ValidatedResponse } from '../../../../cli/client/api.ts'
 import { resolveTargetUrl } from '../../../../cli/client/target.ts'
 import type { CommandContext } from '../../../../cli/command-context.ts'

@@ -11,8 +11,8 @@ import { loadEngine } from '../../agent/load-engine.ts'
 import { openValidatedEngine, type NamedEngine } from '../../agent/open-storage.ts'
 import { SupervisedEngine } from '../../agent/supervised-engine.ts'
 import { DiskReserve } from '../../../../agent/disk/free-space.ts'
-import { msg } from '../../../../base/message.ts'
-import { errorMessage } from '../../../../base/error-details.ts'
+import { msg } from '../../../../base/text/message.ts'
+import { errorMessage } from '../../../../base/text/error-details.ts'
 import { OperatorError } from '../../../../agent/failure.ts'
 import {
   expectThat,

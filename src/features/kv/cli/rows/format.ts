@@ -1,6 +1,6 @@
 /** Determines the format of an import file from the flags, its name and its head. */
-import { findClosestName } from '../../../../base/closest-name.ts'
-import { escapeText } from '../../../../base/escape-text.ts'
+import { findClosestName } from '../../../../base/text/closest-name.ts'
+import { escapeText } from '../../../../base/text/escape-text.ts'
 import { usageError } from '../../../../cli/failure.ts'
 import { chooseDelimiter, formatFlag, parseDelimiterFlag } from './delimiter.ts'
 import { countEscapings, NULL_CELL } from './escapes.ts'

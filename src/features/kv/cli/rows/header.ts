@@ -1,5 +1,5 @@
 /** Finds the header of a table whose columns the flags do not name. */
-import { escapeText, truncateText } from '../../../../base/escape-text.ts'
+import { escapeText, truncateText } from '../../../../base/text/escape-text.ts'
 import { isFilled, type FileRecord } from './records.ts'
 import { InputRefusal } from './refusal.ts'
 

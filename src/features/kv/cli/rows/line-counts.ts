@@ -1,5 +1,5 @@
 /** Accounts for every line of an import file, so that no line is lost unnoticed. */
-import { formatCount } from '../../../../base/quantity.ts'
+import { formatCount } from '../../../../base/text/quantity.ts'
 
 /** What the reader of a file did with its lines. `read` is the sum of the others. */
 export interface LineCounts {

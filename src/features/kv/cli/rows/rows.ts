@@ -1,5 +1,5 @@
 /** Implements the single-row commands `murmur kv put`, `get`, `delete` and `replicas`. */
-import { escapeText } from '../../../../base/escape-text.ts'
+import { escapeText } from '../../../../base/text/escape-text.ts'
 import type { CommandContext } from '../../../../cli/command-context.ts'
 import { callAgent, type AgentCallOptions } from '../../../../cli/client/api.ts'
 import { CommandFailure } from '../../../../cli/failure.ts'

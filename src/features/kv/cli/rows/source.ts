@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { Readable } from 'node:stream'
-import { errorCodes } from '../../../../base/error-details.ts'
+import { errorCodes } from '../../../../base/text/error-details.ts'
 import type { CommandContext } from '../../../../cli/command-context.ts'
 import { CommandFailure, usageError } from '../../../../cli/failure.ts'
 

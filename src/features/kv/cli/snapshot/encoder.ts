@@ -4,10 +4,10 @@
  * if the stream was complete, so the output of a failed save never passes for a snapshot.
  */
 import * as v from 'valibot'
-import { escapeText } from '../../../../base/escape-text.ts'
-import { tryParseJson } from '../../../../base/json.ts'
+import { escapeText } from '../../../../base/text/escape-text.ts'
+import { tryParseJson } from '../../../../base/wire/json.ts'
 import { CommandFailure } from '../../../../cli/failure.ts'
-import { snapshotLines } from '../../../../client/snapshot-lines.ts'
+import { snapshotLines } from '../../../../client/api/snapshot-lines.ts'
 import { encodeBlock } from './blocks.ts'
 
 /**

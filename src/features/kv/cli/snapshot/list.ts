@@ -2,9 +2,9 @@
  * Implements `murmur snapshot list`. Each snapshot is read to its end, which also detects
  * corruption.
  */
-import { escapeText } from '../../../../base/escape-text.ts'
+import { escapeText } from '../../../../base/text/escape-text.ts'
 import type { CommandContext } from '../../../../cli/command-context.ts'
-import { joinMessages } from '../../../../base/message.ts'
+import { joinMessages } from '../../../../base/text/message.ts'
 import { CommandFailure } from '../../../../cli/failure.ts'
 import { formatDateTime } from '../../../../cli/layout/time.ts'
 import { formatTable } from '../../../../cli/layout/table.ts'

@@ -1,12 +1,12 @@
 /** Checks that a cluster can take a whole restore, before the restore changes anything. */
 import { STORE_KIND_METADATA_KEY } from '../../../../base/metadata-keys.ts'
-import { escapeText } from '../../../../base/escape-text.ts'
-import { command, msg, setting } from '../../../../base/message.ts'
-import { toSentence } from '../../../../base/sentence.ts'
+import { escapeText } from '../../../../base/text/escape-text.ts'
+import { command, msg, setting } from '../../../../base/text/message.ts'
+import { toSentence } from '../../../../base/text/sentence.ts'
 import { callAgent, RESPONSE_TIMEOUT_MS } from '../../../../cli/client/api.ts'
 import { CommandFailure } from '../../../../cli/failure.ts'
-import type { ClusterResponse } from '../../../../client/change-schemas.ts'
-import type { ChangeBody } from '../../../../client/request-schemas.ts'
+import type { ClusterResponse } from '../../../../client/api/change-schemas.ts'
+import type { ChangeBody } from '../../../../client/api/request-schemas.ts'
 import { DROP_WAIT_MS } from '../../../../client/keyspace-drop.ts'
 
 /** The changes that a restore makes to the ring. */

@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { Agent as HttpAgent, createServer, request as httpRequest } from 'node:http'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import * as v from 'valibot'
-import { tryParseJson } from '../../../../base/json.ts'
+import { tryParseJson } from '../../../../base/wire/json.ts'
 import { EventParser } from '../../../../client/event-parser.ts'
 
 const TASKS_PATH = '/v1/moves/events'

@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { closeSync, openSync, readdirSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { errorCodes } from '../../../../base/error-details.ts'
+import { errorCodes } from '../../../../base/text/error-details.ts'
 
 const PAUSE_POLL_MS = 10
 /** Some processes never stop, such as one of another user, or one whose child stopped in `vfork`. */

@@ -1,6 +1,6 @@
 /** The routes of a keyspace at one epoch, against which the test checks where rows are stored. */
 import { assertDefined } from '../../../../base/assert.ts'
-import type { RouteResponse } from '../../../../client/route-types.ts'
+import type { RouteResponse } from '../../../../client/api/route-types.ts'
 import { formatToken, tokenOf } from '../../../../ring/token.ts'
 import type { TestNode } from './test-node.ts'
 

@@ -4,7 +4,7 @@
  * corrupt file, a full disk) are left to each engine's own tests; `batchesForever` and
  * `checkBatches` are the two halves of a kill test.
  */
-import { compareBytes } from '../../../../base/byte-order.ts'
+import { compareBytes } from '../../../../base/wire/byte-order.ts'
 import { Random } from '../../../../base/random.ts'
 import { MemoryStorage } from '../memory-storage.ts'
 import {

@@ -2,8 +2,8 @@
  * Contract tests for RPC transports, run on a client and a server: request and response, pull-based
  * streams with backpressure, resumption after a lost connection, and descriptive errors.
  */
-import { compareBytes } from '../../../../base/byte-order.ts'
-import { readUint32 } from '../../../../base/bytes.ts'
+import { compareBytes } from '../../../../base/wire/byte-order.ts'
+import { readUint32 } from '../../../../base/wire/bytes.ts'
 import type { Address } from '../../../../base/machine.ts'
 import { STREAM_WINDOW_BYTES, MAX_RPC_PAYLOAD_BYTES, RpcError } from '../../../../base/rpc.ts'
 import type { StreamChunk, Rpc, RpcErrorKind, Service } from '../../../../base/rpc.ts'

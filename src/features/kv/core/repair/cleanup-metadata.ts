@@ -4,7 +4,7 @@
  * published the current epoch. A row left on a former owner may be the only copy of a write, and
  * below the watermark it would count as deleted.
  */
-import { decodePrefix, encodeToBytes, varint } from '../../../../base/codec.ts'
+import { decodePrefix, encodeToBytes, varint } from '../../../../base/wire/codec.ts'
 import type { HostId } from '../../../../gossip/identity.ts'
 import type { RingRecord } from '../../../../cluster/record/record.ts'
 

@@ -1,6 +1,6 @@
 /** Compares the sketches and row summaries of replicas, to find what each of them lacks. */
 import { at } from '../../../../base/assert.ts'
-import { compareBytes } from '../../../../base/byte-order.ts'
+import { compareBytes } from '../../../../base/wire/byte-order.ts'
 import type { HostId } from '../../../../gossip/identity.ts'
 import type { Range } from '../../../../ring/range.ts'
 import { sameToken } from '../../../../ring/token.ts'

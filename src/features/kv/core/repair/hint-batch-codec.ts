@@ -1,5 +1,14 @@
 /** Wire formats for reading many hinted rows from a replica at once. */
-import { blob, flag, list, raw, struct, union, varint, type Infer } from '../../../../base/codec.ts'
+import {
+  blob,
+  flag,
+  list,
+  raw,
+  struct,
+  union,
+  varint,
+  type Infer,
+} from '../../../../base/wire/codec.ts'
 import { MAX_STORAGE_KEY_BYTES, MAX_STORAGE_VALUE_BYTES } from '../../../../base/storage.ts'
 import { hostId } from '../../../../cluster/record/fields.ts'
 import { defineWireFormat, type MessageOf } from '../wire-format.ts'

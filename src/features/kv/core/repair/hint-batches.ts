@@ -11,7 +11,7 @@
  * and outdated ring records.
  */
 import { assertDefined, at } from '../../../../base/assert.ts'
-import { compareBytes } from '../../../../base/byte-order.ts'
+import { compareBytes } from '../../../../base/wire/byte-order.ts'
 import { unknownMethodError, type Rpc, type Service } from '../../../../base/rpc.ts'
 import { countEntryBytes, type Entry, type Storage } from '../../../../base/storage.ts'
 import { getReplicaPlan, includesReplica } from '../../../../cluster/plan/replica-plan.ts'

@@ -6,8 +6,14 @@
  * long key is stored under the key's hash, with the key itself as the value.
  */
 import { sha256 } from '@noble/hashes/sha2.js'
-import { Writer } from '../../../../base/bytes.ts'
-import { decodePrefix, encodeToBytes, struct, varint, type Infer } from '../../../../base/codec.ts'
+import { Writer } from '../../../../base/wire/bytes.ts'
+import {
+  decodePrefix,
+  encodeToBytes,
+  struct,
+  varint,
+  type Infer,
+} from '../../../../base/wire/codec.ts'
 import type { HostId } from '../../../../gossip/identity.ts'
 import type { Entry, Span } from '../../../../base/storage.ts'
 import { hostId as hostIdCodec } from '../../../../cluster/record/fields.ts'

@@ -2,7 +2,7 @@
  * The purge watermarks of repair segments. They are cached for each `WatermarkMap`, because even an
  * idle node needs those of all its segments, for each report and each turn.
  */
-import { memoize } from '../../../../base/cache.ts'
+import { memoize } from '../../../../base/collections/cache.ts'
 import type { Millis } from '../../../../base/machine.ts'
 import type { HostId } from '../../../../gossip/identity.ts'
 import { getRangeSpans } from '../row.ts'

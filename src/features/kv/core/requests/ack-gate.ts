@@ -5,7 +5,7 @@
  * All holds draw on one budget, so that neither retries nor concurrent snapshots add up to the
  * timeout of a write. It refills while nothing is held.
  */
-import { forEachDeferringErrors } from '../../../../base/for-all.ts'
+import { forEachDeferringErrors } from '../../../../base/collections/for-all.ts'
 import type { Millis } from '../../../../base/machine.ts'
 import type { ServiceClock } from '../../../../base/timers.ts'
 

@@ -7,7 +7,7 @@
  * a slow replica do not hold up the next batch, if they are at most half of theirs. A batch runs
  * only after it has closed, so whatever it sends to replicas is later than all of its requests.
  */
-import { InFlightMap } from '../../../../base/in-flight-map.ts'
+import { InFlightMap } from '../../../../base/collections/in-flight-map.ts'
 import type { Millis } from '../../../../base/machine.ts'
 import type { ServiceClock } from '../../../../base/timers.ts'
 import type { BatchRow, GetRequest, PutRequest } from './client-request.ts'

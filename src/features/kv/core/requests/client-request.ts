@@ -1,5 +1,5 @@
 /** The reads and writes that clients request from a coordinator. */
-import type { ConsistencyLevel } from '../../../../base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../base/settings/consistency-level.ts'
 import type { Entry } from '../../../../base/storage.ts'
 import type { HlcTime } from '../hybrid-clock.ts'
 import { encodeRowVersion, type Fence, type RowTimestamp } from '../version.ts'

@@ -10,7 +10,7 @@ import type { Member } from '../../../../ring/member.ts'
 import { getEffectiveLocation } from '../../../../ring/placement.ts'
 import type { ReplicaSet } from '../../../../cluster/plan/replica-plan.ts'
 import { majority } from '../../../../cluster/record/record.ts'
-import type { ConsistencyLevel } from '../../../../base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../base/settings/consistency-level.ts'
 
 /**
  * Requires `count` acknowledgements from the replicas in `from`. It cannot be met if `count`

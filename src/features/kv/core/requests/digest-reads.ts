@@ -8,7 +8,7 @@
  * another value.
  */
 import { sha256 } from '@noble/hashes/sha2.js'
-import { compareBytes } from '../../../../base/byte-order.ts'
+import { compareBytes } from '../../../../base/wire/byte-order.ts'
 import type { Hash } from '../digester.ts'
 import { decodeReplicaReply, encodeReplicaReply, encodeReplicaRequest } from './request-codec.ts'
 import type { ReplicaReply, ReplicaRowRequest } from './request.ts'

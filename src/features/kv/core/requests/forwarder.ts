@@ -4,7 +4,7 @@
  * itself, and the coordinator handles each reply, or its absence, as if it had called directly.
  */
 import type { MemberLifetime } from '../../../../base/member-lifetime.ts'
-import { ByteSemaphore } from '../../../../base/byte-semaphore.ts'
+import { ByteSemaphore } from '../../../../base/collections/byte-semaphore.ts'
 import type { Millis } from '../../../../base/machine.ts'
 import { withTimeout, type ScheduleTimer } from '../../../../base/timers.ts'
 import type { HostId } from '../../../../gossip/identity.ts'

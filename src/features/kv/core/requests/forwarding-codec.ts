@@ -10,9 +10,9 @@ import {
   struct,
   varint,
   type Infer,
-} from '../../../../base/codec.ts'
+} from '../../../../base/wire/codec.ts'
 import { at } from '../../../../base/assert.ts'
-import { getOrCompute } from '../../../../base/cache.ts'
+import { getOrCompute } from '../../../../base/collections/cache.ts'
 import { MAX_RPC_PAYLOAD_BYTES } from '../../../../base/rpc.ts'
 import { countEntryBytes } from '../../../../base/storage.ts'
 import { hostId } from '../../../../cluster/record/fields.ts'

@@ -2,7 +2,7 @@
  * Recent response times of other nodes, like Cassandra's dynamic snitch. A moving average ranks the
  * nodes, a percentile tells when a response is overdue, and a mean whether a node is slow for long.
  */
-import { BoundedMap } from '../../../../base/bounded-map.ts'
+import { BoundedMap } from '../../../../base/collections/bounded-map.ts'
 import type { Millis } from '../../../../base/machine.ts'
 import type { HostId } from '../../../../gossip/identity.ts'
 

@@ -18,7 +18,7 @@ import {
   u48,
   union,
   varint,
-} from '../../../../base/codec.ts'
+} from '../../../../base/wire/codec.ts'
 import { MAX_RPC_PAYLOAD_BYTES } from '../../../../base/rpc.ts'
 import type { HostId } from '../../../../gossip/identity.ts'
 import { hostId } from '../../../../cluster/record/fields.ts'

@@ -18,7 +18,7 @@
  *   cannot surface later.
  * - With several datacenters, some of these steps need more replicas: see `datacenter-fencing.ts`.
  */
-import type { ConsistencyLevel } from '../../../../base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../base/settings/consistency-level.ts'
 import { createRowFailure, findReplicaPlan } from './coordinator.ts'
 import type {
   RowOperationFailure,

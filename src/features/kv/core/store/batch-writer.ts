@@ -2,8 +2,8 @@
  * Turns a group of tasks into one atomic write. The write includes the metadata that must be durable
  * with its rows: a raised timestamp bound, and the marker of the first fenced row.
  */
-import { partitionPoint } from '../../../../base/binary-search.ts'
-import { compareBytes } from '../../../../base/byte-order.ts'
+import { partitionPoint } from '../../../../base/collections/binary-search.ts'
+import { compareBytes } from '../../../../base/wire/byte-order.ts'
 import type { Change, Entry, Storage } from '../../../../base/storage.ts'
 import { decodeRowVersion, hasGuardOrToken } from '../version.ts'
 import type { BatchFailure, FinalUpdate, QueuedTask } from './commit-queue.ts'

@@ -6,7 +6,7 @@
  * their own write. Batches of client rows alternate with batches from streaming and repair, so
  * neither kind waits for more than one batch of the other.
  */
-import { countItemsThatFit } from '../../../../base/batch-size.ts'
+import { countItemsThatFit } from '../../../../base/wire/batch-size.ts'
 import {
   mayBeSingleRowFailure,
   StorageError,

@@ -4,7 +4,7 @@
  * bound on all timestamps, and raises it in the same batch as the first row that reaches it. The
  * bound has some headroom, so that few batches need to raise it.
  */
-import { decodePrefix, encodeToBytes, withHeader, u48 } from '../../../../base/codec.ts'
+import { decodePrefix, encodeToBytes, withHeader, u48 } from '../../../../base/wire/codec.ts'
 import type { Millis } from '../../../../base/machine.ts'
 import { MAX_HLC_TIME, maxHlcTime, MIN_HLC_TIME, type HlcTime } from '../hybrid-clock.ts'
 import type { Change, Entry } from '../../../../base/storage.ts'

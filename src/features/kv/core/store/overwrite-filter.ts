@@ -8,7 +8,7 @@
  * It learns the bounds from the rows themselves, in one scan after each start. The store's metadata
  * would be quicker to read, but a damaged log can lose it and keep the rows.
  */
-import { compareBytes } from '../../../../base/byte-order.ts'
+import { compareBytes } from '../../../../base/wire/byte-order.ts'
 import {
   CorruptRowError,
   countEntryBytes,

@@ -10,8 +10,8 @@
  * `own` flag is false if the lock holder only rewrote an existing value under its token, and its
  * `free` flag is true once the holder has released the row by deleting it.
  */
-import { compareBytes } from '../../../../base/byte-order.ts'
-import type { ConsistencyLevel } from '../../../../base/consistency-level.ts'
+import { compareBytes } from '../../../../base/wire/byte-order.ts'
+import type { ConsistencyLevel } from '../../../../base/settings/consistency-level.ts'
 import { compareHlcTimes } from '../hybrid-clock.ts'
 import {
   hasGuardOrToken,

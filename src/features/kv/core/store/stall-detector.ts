@@ -1,6 +1,6 @@
 /** Detects a disk that is too slow for the timeout of requests, or that hangs. */
 import type { Millis } from '../../../../base/machine.ts'
-import { DEFAULT_ROW_TIMEOUT_MS } from '../../../../base/row-timeout.ts'
+import { DEFAULT_ROW_TIMEOUT_MS } from '../../../../base/settings/row-timeout.ts'
 import { StopSignal, type WorkerClock } from '../../../../base/timers.ts'
 import type { VersionedStore } from './versioned-store.ts'
 

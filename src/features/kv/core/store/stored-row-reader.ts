@@ -3,7 +3,7 @@
  * within a bound on memory.
  */
 import { at } from '../../../../base/assert.ts'
-import { compareBytes } from '../../../../base/byte-order.ts'
+import { compareBytes } from '../../../../base/wire/byte-order.ts'
 import {
   CorruptRowError,
   StorageError,

@@ -13,7 +13,7 @@
  * watermarks. A token that was only presented for an unfenced row does not affect the version's
  * time: the version is judged without it, and the token is kept.
  */
-import { compareBytes } from '../../../../base/byte-order.ts'
+import { compareBytes } from '../../../../base/wire/byte-order.ts'
 import type { Millis } from '../../../../base/machine.ts'
 import {
   getPresentedToken,

@@ -1,6 +1,6 @@
 /** A node's side of a snapshot: it takes part in the barrier, and streams the rows of its store. */
-import { partitionPoint } from '../../../../base/binary-search.ts'
-import { compareBytes } from '../../../../base/byte-order.ts'
+import { partitionPoint } from '../../../../base/collections/binary-search.ts'
+import { compareBytes } from '../../../../base/wire/byte-order.ts'
 import type { Millis } from '../../../../base/machine.ts'
 import {
   unknownMethodError,

@@ -2,8 +2,8 @@
  * One node's input to the merge of a snapshot. Around the merge's current key, it tracks which rows
  * the node has, which of them are corrupt, and which missing rows the node knows to be deleted.
  */
-import { compareBytes } from '../../../../base/byte-order.ts'
-import { partitionPoint } from '../../../../base/binary-search.ts'
+import { compareBytes } from '../../../../base/wire/byte-order.ts'
+import { partitionPoint } from '../../../../base/collections/binary-search.ts'
 import { isWritten } from '../store/row-fence.ts'
 import type { RowEvidence } from '../store/row-verdict.ts'
 import type { Entry } from '../../../../base/storage.ts'

@@ -5,7 +5,7 @@
  * the tables around its range. So cleanup deletes first, and neighbouring spans then share a call. A
  * call cannot be cancelled, and a stop waits for it, so each is kept to a few seconds.
  */
-import { compareBytes } from '../../../../base/byte-order.ts'
+import { compareBytes } from '../../../../base/wire/byte-order.ts'
 import type { Span, Storage } from '../../../../base/storage.ts'
 import type { StopSignal, WorkerClock } from '../../../../base/timers.ts'
 

@@ -1,7 +1,7 @@
 /** Wire formats for range streaming, row handover and snapshots. */
 import { concatBytes } from '@noble/hashes/utils.js'
-import { compareBytes } from '../../../../base/byte-order.ts'
-import { Reader, Writer } from '../../../../base/bytes.ts'
+import { compareBytes } from '../../../../base/wire/byte-order.ts'
+import { Reader, Writer } from '../../../../base/wire/bytes.ts'
 import {
   blob,
   checked,
@@ -17,7 +17,7 @@ import {
   u48,
   union,
   varint,
-} from '../../../../base/codec.ts'
+} from '../../../../base/wire/codec.ts'
 import { RepairWatermarks, type WatermarkSpan } from '../store/repair-watermarks.ts'
 import { BUCKET_HASH_BYTES, MAX_BUCKETS } from './bucket-hashes.ts'
 import { isRowSized } from '../row.ts'

@@ -10,7 +10,7 @@ import {
   text,
   union,
   type Infer,
-} from '../../../../base/codec.ts'
+} from '../../../../base/wire/codec.ts'
 import { MAX_STORAGE_KEY_BYTES } from '../../../../base/storage.ts'
 import type { Wal } from '../wal.ts'
 

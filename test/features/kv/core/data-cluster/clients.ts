@@ -1,5 +1,5 @@
 /** The clients of a `DataCluster`. They enter where the HTTP API does, and keep a history. */
-import type { ConsistencyLevel } from '../../../../../src/base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../../src/base/settings/consistency-level.ts'
 import type { Millis } from '../../../../../src/base/machine.ts'
 import { assertDefined } from '../../../../../src/base/assert.ts'
 import { encodeUtf8, readUtf8 } from '../../../../../src/base/utf8.ts'

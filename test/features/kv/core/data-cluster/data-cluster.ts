@@ -3,7 +3,7 @@
  * supplies the ring records, whose first keyspace is `shop`. Nodes are identified by name.
  */
 import { assertDefined } from '../../../../../src/base/assert.ts'
-import type { ConsistencyLevel } from '../../../../../src/base/consistency-level.ts'
+import type { ConsistencyLevel } from '../../../../../src/base/settings/consistency-level.ts'
 import type { Millis } from '../../../../../src/base/machine.ts'
 import { encodeUtf8 } from '../../../../../src/base/utf8.ts'
 import type { EncodedRecord } from '../../../../../src/cluster/record/record-codec.ts'

@@ -1,6 +1,6 @@
 /** The network of a `DataCluster`. It delays, loses and logs calls. Addresses are node names. */
 import { assertDefined } from '../../../../../src/base/assert.ts'
-import { errorMessage } from '../../../../../src/base/error-details.ts'
+import { errorMessage } from '../../../../../src/base/text/error-details.ts'
 import type { Millis } from '../../../../../src/base/machine.ts'
 import { RpcError, type Rpc, type Service } from '../../../../../src/base/rpc.ts'
 import { withTimeout, type ServiceClock } from '../../../../../src/base/timers.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals'
-import { createMessageStyle } from '../../src/agent/configuration/origins.ts'
-import { OperatorError } from '../../src/agent/failure.ts'
-import { createAdvice, describeSteps } from '../../src/base/advice.ts'
+import { createMessageStyle } from '../../../src/agent/configuration/origins.ts'
+import { OperatorError } from '../../../src/agent/failure.ts'
+import { createAdvice, describeSteps } from '../../../src/base/text/advice.ts'
 import {
   command,
   joinMessages,
@@ -9,11 +9,11 @@ import {
   remoteCommand,
   renderMessage,
   setting,
-} from '../../src/base/message.ts'
-import { decodeAdviceSteps, encodeAdviceSteps } from '../../src/base/advice-json.ts'
-import { createCommandStyle } from '../../src/cli/client/command-style.ts'
-import { buildProgram } from '../../src/cli/program.ts'
-import { FakeContext } from '../cli/fake-context.ts'
+} from '../../../src/base/text/message.ts'
+import { decodeAdviceSteps, encodeAdviceSteps } from '../../../src/base/text/advice-json.ts'
+import { createCommandStyle } from '../../../src/cli/client/command-style.ts'
+import { buildProgram } from '../../../src/cli/program.ts'
+import { FakeContext } from '../../cli/fake-context.ts'
 
 const cliStyle = createCommandStyle(buildProgram(new FakeContext()), 'h:1')
 

@@ -1,5 +1,5 @@
 /** A map whose size is limited by its type, for caches and logs keyed by what peers send. */
-import { assert } from './assert.ts'
+import { assert } from '../assert.ts'
 
 /**
  * Holds at most `capacity` entries. When it is full, adding a key evicts the oldest one. Setting an

@@ -2,8 +2,8 @@
  * A semaphore that limits the bytes of work in flight. Callers wait for capacity in FIFO order. A
  * caller is rejected if the queue is full, or if it waits too long or can be expected to.
  */
-import type { Millis } from './machine.ts'
-import type { ScheduleTimer } from './timers.ts'
+import type { Millis } from '../machine.ts'
+import type { ScheduleTimer } from '../timers.ts'
 
 /** Matches the default timeout of a client operation. */
 const DEFAULT_ACQUIRE_TIMEOUT_MS: Millis = 2000

@@ -1,6 +1,6 @@
 /** Tests the one parser of `--replication`. */
 import { expect, test } from '@jest/globals'
-import { parseReplicationOption } from '../../src/base/replication-option.ts'
+import { parseReplicationOption } from '../../../src/base/settings/replication-option.ts'
 
 test.each([
   ['3', { dc1: '3', dc2: '3' }],

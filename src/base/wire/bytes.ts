@@ -2,8 +2,8 @@
  * Binary writer and reader for messages. Neither throws on overflow or malformed input: each sets a
  * flag that the caller checks at the end. Fixed-width integers are big-endian.
  */
-import { assert } from './assert.ts'
-import { readUtf8, utf8Length, writeUtf8 } from './utf8.ts'
+import { assert } from '../assert.ts'
+import { readUtf8, utf8Length, writeUtf8 } from '../utf8.ts'
 
 /** The largest varint value, equal to the largest safe integer in JavaScript. */
 export const MAX_VARINT = Number.MAX_SAFE_INTEGER

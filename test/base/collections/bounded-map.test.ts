@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { BoundedMap } from '../../src/base/bounded-map.ts'
+import { BoundedMap } from '../../../src/base/collections/bounded-map.ts'
 
 test('a BoundedMap keeps the most recently added keys, up to its capacity, with their latest values', async () => {
   await fc.assert(

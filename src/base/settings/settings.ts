@@ -5,11 +5,11 @@
  *
  * The declaration types are public, so their field names are frozen.
  */
-import { describeValue } from './describe-value.ts'
-import { findClosestName } from './closest-name.ts'
+import { describeValue } from '../text/describe-value.ts'
+import { findClosestName } from '../text/closest-name.ts'
 import { describeRenaming, FORMER_SETTINGS } from './former-settings.ts'
-import { command } from './message.ts'
-import { convertDuration, hintAtTimeUnits } from './quantity.ts'
+import { command } from '../text/message.ts'
+import { convertDuration, hintAtTimeUnits } from '../text/quantity.ts'
 
 interface SettingBase {
   /**

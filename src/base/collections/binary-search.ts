@@ -1,5 +1,5 @@
 /** Binary search in sorted arrays. */
-import { at } from './assert.ts'
+import { at } from '../assert.ts'
 
 /**
  * Returns the number of leading items that satisfy the predicate.

@@ -7,9 +7,9 @@
  *   export const Ballot = struct({ round: varint, by: hostId })
  *   export type Ballot = Infer<typeof Ballot>
  */
-import { assertDefined } from './assert.ts'
+import { assertDefined } from '../assert.ts'
 import { MAX_VARINT, Reader, Writer } from './bytes.ts'
-import { utf8Length } from './utf8.ts'
+import { utf8Length } from '../utf8.ts'
 
 /** Encodes and decodes values of one type. */
 export interface Codec<T> {

@@ -9,7 +9,7 @@ import {
   getStepCommand,
   SAFE_STOP_CLAUSE,
   type AdvisedStep,
-} from '../../src/base/advice.ts'
+} from '../../../src/base/text/advice.ts'
 
 const REPLACED: AdvisedStep = { do: 'replace', node: "n'3", rack: 'r 7', when: 'gone' }
 

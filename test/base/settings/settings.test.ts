@@ -11,7 +11,7 @@ import {
   describeValidRange,
   withDefaults,
   type SettingDeclarations,
-} from '../../src/base/settings.ts'
+} from '../../../src/base/settings/settings.ts'
 
 const checkEvenLength = (value: string): string | undefined =>
   value.length % 2 === 0 ? undefined : `${value} has an odd number of letters`

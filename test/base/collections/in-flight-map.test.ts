@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { InFlightMap } from '../../src/base/in-flight-map.ts'
+import { InFlightMap } from '../../../src/base/collections/in-flight-map.ts'
 
 test('an InFlightMap behaves like a Map under any sequence of changes', async () => {
   const changes = fc.array(fc.tuple(fc.nat(5), fc.option(fc.record({ id: fc.nat() }))))

@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { Reader, MAX_VARINT, Writer } from '../../src/base/bytes.ts'
+import { Reader, MAX_VARINT, Writer } from '../../../src/base/wire/bytes.ts'
 
 const MAX_U48 = 2 ** 48 - 1
 

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals'
-import { command } from '../../src/base/message.ts'
-import { redactSecrets, stripPrivateFields } from '../../src/base/secrets.ts'
+import { command } from '../../../src/base/text/message.ts'
+import { redactSecrets, stripPrivateFields } from '../../../src/base/text/secrets.ts'
 
 test.each([
   'murmur1-C211cm11cmF0aW9uSECRET',

@@ -4,14 +4,14 @@
  * Add new routes here, with schemas from the neighbouring files.
  */
 import * as v from 'valibot'
-import { CONSISTENCY_LEVELS } from '../base/consistency-level.ts'
+import { CONSISTENCY_LEVELS } from '../../base/settings/consistency-level.ts'
 import {
   DEFAULT_SAMPLE_SECONDS,
   DEFAULT_TOP_KEYS,
   KEY_MEASURES,
   MAX_SAMPLE_SECONDS,
   MAX_TOP_KEYS,
-} from '../base/key-sample-limits.ts'
+} from '../../base/settings/key-sample-limits.ts'
 import { responseSchemas } from './response-schemas.ts'
 import {
   acceptedSchema,

@@ -2,7 +2,7 @@
  * Tests that an exception from one callback does not prevent the remaining callbacks from running.
  */
 import { expect, test } from '@jest/globals'
-import { forEachDeferringErrors } from '../../src/base/for-all.ts'
+import { forEachDeferringErrors } from '../../../src/base/collections/for-all.ts'
 
 test('every item is processed even if a callback throws, and the first error is rethrown', () => {
   const processed: number[] = []

@@ -2,7 +2,7 @@
  * Recognizes and redacts secrets. Commands and requests are rejected if they have a token where
  * others could read it. Logs, error messages, audit events and check outputs are redacted.
  */
-import { isTooDeep, tryParseJson } from './json.ts'
+import { isTooDeep, tryParseJson } from '../wire/json.ts'
 
 const REDACTED = '[redacted]'
 

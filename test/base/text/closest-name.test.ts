@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { findClosestName } from '../../src/base/closest-name.ts'
+import { findClosestName } from '../../../src/base/text/closest-name.ts'
 
 const names = ['probePeriod', 'edgePeriod', 'edges', 'relays', 'phiThreshold', 'cluster']
 

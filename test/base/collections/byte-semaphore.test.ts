@@ -3,9 +3,9 @@
  */
 import { expect, test } from '@jest/globals'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { startTimer } from '../../src/agent/system/clock.ts'
-import { ByteSemaphore } from '../../src/base/byte-semaphore.ts'
-import { VirtualTime } from '../harness/virtual-time.ts'
+import { startTimer } from '../../../src/agent/system/clock.ts'
+import { ByteSemaphore } from '../../../src/base/collections/byte-semaphore.ts'
+import { VirtualTime } from '../../harness/virtual-time.ts'
 
 const SHORT_TIMEOUT_MS = 20
 

@@ -2,7 +2,7 @@
  * Rejects unknown options where a program calls the library. JavaScript has no type check, and a
  * mistyped option would silently leave the default in force.
  */
-import { findClosestName } from './closest-name.ts'
+import { findClosestName } from '../text/closest-name.ts'
 
 /**
  * Every option of `T`, so that the type check notices one that is missing. An `internal` option is

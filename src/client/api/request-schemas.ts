@@ -5,7 +5,7 @@
  */
 import * as v from 'valibot'
 import { dictionary } from './common-schemas.ts'
-import { MAX_NODE_WEIGHT, MIN_NODE_WEIGHT } from '../base/node-weight.ts'
+import { MAX_NODE_WEIGHT, MIN_NODE_WEIGHT } from '../../base/settings/node-weight.ts'
 import { keyspaceName, rowKey } from './common-fields.ts'
 import { described } from './described.ts'
 

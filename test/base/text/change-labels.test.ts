@@ -1,6 +1,6 @@
 /** The label of a ring change is a frozen format, which one function decodes. */
 import { expect, test } from '@jest/globals'
-import { decodeChangeLabel } from '../../src/base/change-labels.ts'
+import { decodeChangeLabel } from '../../../src/base/text/change-labels.ts'
 
 test.each([
   ['', '', '', undefined],

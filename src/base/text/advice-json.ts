@@ -3,7 +3,7 @@
  * text.
  */
 import { STEP_CONDITIONS, withoutParts, type AdvisedStep } from './advice.ts'
-import { tryParseJson } from './json.ts'
+import { tryParseJson } from '../wire/json.ts'
 
 /** Encodes the steps for agents of any version, which reject a step with an unknown field. */
 export function encodeAdviceSteps(steps: readonly AdvisedStep[]): string {

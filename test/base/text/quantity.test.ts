@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals'
-import { parseQuantity } from '../../src/base/quantity.ts'
+import { parseQuantity } from '../../../src/base/text/quantity.ts'
 
 test.each([
   ['250', 'ms', 250],

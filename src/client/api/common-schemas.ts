@@ -1,6 +1,6 @@
 /** Building blocks shared by the request and response schemas. */
 import * as v from 'valibot'
-import { STORE_STATES } from '../base/store-status.ts'
+import { STORE_STATES } from '../../base/store-status.ts'
 import { described } from './described.ts'
 
 export const count = v.pipe(v.number(), v.integer(), v.minValue(0))
