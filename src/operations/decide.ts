@@ -17,6 +17,7 @@ import {
   type Decision,
   type OperatorRefusal,
 } from './decision.ts'
+import { nameForecast } from './forecast/seen-forecast.ts'
 import { refuseOnApplicationHost } from './guards/application-host.ts'
 import { adviseDecommission } from './guards/node-guards.ts'
 import { decideIfNeeded, isRepeated, suggestIfNeeded } from './if-needed.ts'
@@ -29,7 +30,8 @@ export function decide(request: OperatorRequest, state: ClusterState): Decision 
   const refusal = refuseOnApplicationHost(state, 'ring changes')
   if (refusal !== undefined) return refusal
   const decision = decideOnMember(request, state)
-  if (decision.kind === 'previewed') return { ...decision, digest: state.current?.digest }
+  if (decision.kind === 'previewed')
+    return { ...decision, digest: state.current?.digest, forecast: nameForecast(decision) }
   return isRefusal(decision) ? addHint(decision, request, state) : decision
 }
 

@@ -45,6 +45,8 @@ export interface Previewed extends Partial<Pick<ChangeForecast, 'advisedSteps' |
   readonly reason?: { readonly code: string } | undefined
   /** The digest of the record that the preview saw. */
   readonly digest?: string | undefined
+  /** Names the verdict and the predicted ring. */
+  readonly forecast?: string
   /** What a drop deletes. */
   readonly deletes?: KeyspaceSize
   readonly plan?: ReturnType<typeof createChangePreview> | undefined

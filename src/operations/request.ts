@@ -19,6 +19,8 @@ export interface ChangeFlags {
   readonly acceptDataLoss?: boolean | undefined
   /** The digest of the record that must still be current. */
   readonly ifRecord?: string | undefined
+  /** The forecast that must still hold, as a preview named it. */
+  readonly ifForecast?: string | undefined
 }
 
 /** A change of the ring that identifies nodes by name, host ID or address. */

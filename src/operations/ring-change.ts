@@ -14,6 +14,7 @@ import {
   type Previewed,
 } from './decision.ts'
 import { forecastChange, type ChangeForecast } from './forecast/change-forecast.ts'
+import { refuseChangedForecast } from './forecast/seen-forecast.ts'
 import { refuseUnsafeDrop, refuseWhileDropping } from './guards/drop-guard.ts'
 import {
   refuseLiveTarget,
@@ -48,13 +49,19 @@ const GUARDS: readonly Guard[] = [
 
 export function decideNamedChange(request: NamedChange, state: StateInRing): Decision {
   const { digest, record } = state.current
-  if (request.ifRecord === undefined) return resolveAndDecide(request, state)
-  if (request.ifRecord !== digest)
+  const { ifRecord, ifForecast } = request
+  if (ifRecord === undefined && ifForecast === undefined) return resolveAndDecide(request, state)
+  if (ifRecord !== undefined && ifRecord !== digest)
     return refuse(
       'change.outdated',
       'The ring has changed since the preview',
       'Preview the change again.',
     )
+  if (ifForecast !== undefined) {
+    const now = resolveAndDecide({ ...request, dry: true }, state)
+    const refusal = now.kind === 'previewed' ? refuseChangedForecast(ifForecast, now) : now
+    if (refusal !== undefined) return refusal
+  }
   const decision = resolveAndDecide(request, state)
   // This agent may be behind. A change that has to wait needs no quorum yet, and so asks none.
   const starts = decision.kind === 'allowed' && decision.preview?.kind === 'done'

@@ -102,6 +102,11 @@ const CASES: readonly Case[] = [
     request: { kind: 'configure', name: 'app.color', value: 'blue', ifRecord: 'another' },
   },
   {
+    title: 'a change whose forecast is outdated',
+    code: 'change.outdated',
+    request: { kind: 'configure', name: 'app.color', value: 'blue', ifForecast: 'void-0' },
+  },
+  {
     title: 'an upgrade beside an older agent',
     request: { kind: 'upgrade' },
     change: () => ({ kind: 'upgrade', features: MAX_FEATURE_LEVEL }),

@@ -66,6 +66,7 @@ const warnings = described(
             '`too-little-space`, with the `node`, the `bytes` that it would receive, and the bytes ' +
             'that are `available`. `node-down` for a `node` that is down during its decommission, or during a drop. ' +
             '`successor-differs` for a successor with another weight or rack, with the `ownership` that it gets. ' +
+            '`request-pending`, in a preview, with the `id` of a request that it does not include. ' +
             '`setting-conflict`, `setting-lowered`, `setting-not-followed` and `own-values` for a setting of the failure detector, with the `nodes` concerned.',
         ),
         what: described(v.string(), 'The risk as text.'),
@@ -247,6 +248,10 @@ const preview = v.looseObject({
   digest: described(
     v.optional(v.string()),
     'The digest of the ring record that the preview saw, for `ifRecord`.',
+  ),
+  forecast: described(
+    v.optional(v.string()),
+    'Stands for the verdict and the predicted ring, for `ifForecast`.',
   ),
   deletes: described(
     v.optional(

@@ -23,6 +23,10 @@ const ifRecord = described(
   v.optional(v.string()),
   'The `digest` of a preview. If the ring has changed since, the request gets 409 `change.outdated`.',
 )
+const ifForecast = described(
+  v.optional(v.pipe(v.string(), v.regex(/^[a-z]+-[\da-f]+$/))),
+  'The `forecast` of a preview. If the verdict or the predicted ring now differs, the request gets 409 `change.outdated`.',
+)
 const acceptDataLoss = described(flag, 'Proceed even if rows may be lost.')
 const node = described(v.string(), "A node's name, host ID or address.")
 
@@ -72,6 +76,7 @@ const change = v.variant('kind', [
     force: described(flag, 'Proceed even if fewer nodes or racks than replicas remain.'),
     ifNeeded,
     ifRecord,
+    ifForecast,
     dry,
   }),
   v.strictObject({
@@ -80,6 +85,7 @@ const change = v.variant('kind', [
     acceptDataLoss,
     ifNeeded,
     ifRecord,
+    ifForecast,
     dry,
   }),
   v.strictObject({
@@ -89,6 +95,7 @@ const change = v.variant('kind', [
     acceptDataLoss,
     ifNeeded,
     ifRecord,
+    ifForecast,
     dry,
   }),
   v.strictObject({
@@ -99,12 +106,14 @@ const change = v.variant('kind', [
     ),
     ifNeeded,
     ifRecord,
+    ifForecast,
     dry,
   }),
   v.strictObject({
     kind: described(v.literal('cancel'), 'Withdraws a request, or rolls a movement back.'),
     id: described(v.string(), 'The ID of the request or movement.'),
     ifRecord,
+    ifForecast,
     dry,
   }),
   v.strictObject({
@@ -120,6 +129,7 @@ const change = v.variant('kind', [
     ),
     ifNeeded,
     ifRecord,
+    ifForecast,
     dry,
   }),
   v.strictObject({
@@ -128,6 +138,7 @@ const change = v.variant('kind', [
     replication: replicationFactors,
     ifNeeded,
     ifRecord,
+    ifForecast,
     dry,
   }),
   v.strictObject({
@@ -136,6 +147,7 @@ const change = v.variant('kind', [
     acceptDataLoss: described(flag, 'Proceed even if a quorum of the replicas of a range is down.'),
     ifNeeded,
     ifRecord,
+    ifForecast,
     dry,
   }),
   v.strictObject({
@@ -150,6 +162,7 @@ const change = v.variant('kind', [
     ),
     ifNeeded,
     ifRecord,
+    ifForecast,
     dry,
   }),
   v.strictObject({
@@ -160,6 +173,7 @@ const change = v.variant('kind', [
     ),
     ifNeeded,
     ifRecord,
+    ifForecast,
     dry,
   }),
   v.strictObject({
@@ -171,6 +185,7 @@ const change = v.variant('kind', [
     ),
     ifNeeded,
     ifRecord,
+    ifForecast,
     dry,
   }),
 ])

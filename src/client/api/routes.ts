@@ -383,7 +383,7 @@ export const routes = {
       'A preview has the status 200, and a submitted change 202, which you can then ' +
       '[follow](api.md#changes). A rejected change gives 409 `change.refused`. If several ' +
       'nodes match a name, the error is `node.ambiguous`, with the status 404 (409 for ' +
-      '`forget`). Retry after 409 `ring.stale` (with `ifNeeded` or `ifRecord`: the agent is behind or reaches no ' +
+      '`forget`). Retry after 409 `ring.stale` (with `ifNeeded`, `ifRecord` or `ifForecast`: the agent is behind or reaches no ' +
       'quorum) and `seed.silent` (a bootstrap, if a seed has not responded within 3 s). A `drop` gets ' +
       '409 `keyspace.replicas-down` while [too many replicas are down](keyspaces.md#drop-a-keyspace), and ' +
       'its 202 only once all reachable members have applied it. After 8 s it gets 504 ' +

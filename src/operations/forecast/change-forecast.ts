@@ -11,7 +11,10 @@ import {
   type ChangeRisk,
 } from '../../cluster/changes/preview/change-risks.ts'
 import { listNewMoves, type PredictedStep } from '../../cluster/changes/preview/dry-run.ts'
-import { predictAfterPending } from '../../cluster/changes/proposals/prediction.ts'
+import {
+  listEarlierRequests,
+  predictAfterPending,
+} from '../../cluster/changes/proposals/prediction.ts'
 import { findRemovalCycle } from '../../cluster/changes/preview/removal-cycles.ts'
 import { findUpgradeWait } from '../../cluster/changes/preview/upgrade-wait.ts'
 import { explainBlockedRemoval, findBlockedRemovals } from '../../reports/blocked-removals.ts'
@@ -32,6 +35,7 @@ import type { GossipView } from '../../gossip/view.ts'
 import { listDownMembers } from '../../reports/cluster-description.ts'
 import { addDropOverrides } from '../guards/unreached-replicas.ts'
 import { warnOfDetectorChange, type DetectorWarning } from './detector-warnings.ts'
+import { warnOfPendingRequests, type PendingWarning } from './pending-warnings.ts'
 import { warnOfDifferentSuccessor, type SuccessorWarning } from './successor-warning.ts'
 import { endMoves } from '../../cluster/changes/preview/removal-prediction.ts'
 import { createCommandStep } from '../../cluster/plan/step.ts'
@@ -43,7 +47,13 @@ export interface ChangeForecast {
     | PreviewResult
     | { readonly kind: 'cycle'; readonly why: string; readonly reason?: undefined }
   readonly advisedSteps: readonly AdvisedStep[]
-  readonly warnings: readonly (ChangeRisk | DownNodeWarning | SuccessorWarning | DetectorWarning)[]
+  readonly warnings: readonly (
+    | ChangeRisk
+    | DownNodeWarning
+    | SuccessorWarning
+    | DetectorWarning
+    | PendingWarning
+  )[]
   /** For the dry run of a decommission, which may take or follow several movements. */
   readonly predictedSteps?: readonly PredictedStep[]
 }
@@ -95,7 +105,13 @@ export function forecastChange(
     (isDryRun || (hasRivals && !mayAwaitJoins)) && changes.every(({ kind }) => kind === 'leave')
   const start = isPredicted ? findStartingRecord(record, preview) : undefined
   const result = start ? predictAfterPending(start, changes, pendingRequests, isAbsent) : []
-  if (Array.isArray(result)) return { ...outcome, warnings, predictedSteps: result }
+  if (Array.isArray(result)) {
+    const isPlanned = preview.kind === 'done' && result.length > 0
+    const earlier = isPlanned ? listEarlierRequests(pendingRequests, isAbsent) : []
+    const planned = [...together, ...earlier.map(({ change }) => change)]
+    const others = isDryRun ? warnOfPendingRequests(planned, pendingRequests, record.record) : []
+    return { ...outcome, warnings: [...others, ...warnings], predictedSteps: result }
+  }
   const steps = [...result.steps, ...(hasRivals ? [SHOW_RIVALS_STEP] : [])]
   const completed = addDropOverrides(addClusterFlags(steps, view), record.record, view)
   return { preview: result, advisedSteps: completed, warnings: [] }

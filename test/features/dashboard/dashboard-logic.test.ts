@@ -416,9 +416,17 @@ describe('a dashboard form sends the same request as its CLI command', () => {
     expect(received).toEqual({ path, body: JSON.parse(String(body)) as unknown })
   })
 
-  test('a submission also names the record of its preview', () => {
-    const { body } = buildRequest(drafts.dropKeyspaceDraft('cart'), {}).build(false, 'digest')
-    expect(JSON.parse(String(body))).toEqual({ kind: 'drop', keyspace: 'cart', ifRecord: 'digest' })
+  test('a submission also names the record and the forecast of its preview', () => {
+    const { body } = buildRequest(drafts.dropKeyspaceDraft('cart'), {}).build(false, {
+      digest: 'digest',
+      forecast: 'done-1',
+    })
+    expect(JSON.parse(String(body))).toEqual({
+      kind: 'drop',
+      keyspace: 'cart',
+      ifRecord: 'digest',
+      ifForecast: 'done-1',
+    })
   })
 
   test.each([simpleStrategy(3), networkTopologyStrategy({ dc1: 3, 'New York': 2 })])(

@@ -56,11 +56,7 @@ export function predictAfterPending(
   pending: readonly ChangeRequest[],
   isAbsent: HostPredicate,
 ): PredictedStep[] | PlannerRejection {
-  const earlier = pending.filter(({ change }) => {
-    const joiner = getJoiningNode(change)
-    if (joiner !== undefined && isAbsent(joiner.hostId)) return false
-    return change.kind === 'join' || change.kind === 'leave'
-  })
+  const earlier = listEarlierRequests(pending, isAbsent)
   const stamp = nextCount(Math.max(0, ...earlier.map((request) => request.stamp)))
   const added = changes.map((change) =>
     createChangeRequest(NO_AUTHOR, current.record.epoch, stamp, change),
@@ -70,4 +66,16 @@ export function predictAfterPending(
   // A cached plan holds the request objects of an earlier call.
   const isNew = added.some(({ id }) => id === result.request.id)
   return result.decision.kind === 'refused' && isNew ? result.decision : []
+}
+
+/** Returns the pending requests that `predictAfterPending` includes. */
+export function listEarlierRequests(
+  pending: readonly ChangeRequest[],
+  isAbsent: HostPredicate,
+): ChangeRequest[] {
+  return pending.filter(({ change }) => {
+    const joiner = getJoiningNode(change)
+    if (joiner !== undefined && isAbsent(joiner.hostId)) return false
+    return change.kind === 'join' || change.kind === 'leave'
+  })
 }

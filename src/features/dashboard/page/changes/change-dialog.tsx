@@ -77,7 +77,7 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
     /** Resolves to false if the agent finds the preview on the screen outdated. */
     const submit = async (): Promise<boolean> => {
       try {
-        await post(build(false, stage.kind === 'previewed' ? stage.preview.digest : undefined))
+        await post(build(false, stage.kind === 'previewed' ? stage.preview : undefined))
         return true
       } catch (error) {
         if (error instanceof ClientError && error.code === 'change.outdated') return false

@@ -5,6 +5,7 @@
 import { decodeChangeLabel, toCommandLabel } from '../../../../base/text/change-labels.ts'
 import { escapeText } from '../../../../base/text/escape-text.ts'
 import { shellQuote } from '../../../../base/text/shell-quote.ts'
+import type { PreviewResponse } from '../../../../client/api/change-schemas.ts'
 import type { NodeResponse } from '../../../../client/api/response-schemas.ts'
 import { parseReplicationOption } from '../../../../base/settings/replication-option.ts'
 import { listDataDatacenters } from '../../../../client/replication-factors.ts'
@@ -56,9 +57,12 @@ export interface DraftRequest {
   /**
    * Builds the HTTP request.
    * @param dry whether to request only a preview
-   * @param ifRecord the digest from the preview that the user has seen
+   * @param seen the preview that the user has seen, which must still hold
    */
-  readonly build: (dry: boolean, ifRecord?: string) => HttpRequestSpec
+  readonly build: (
+    dry: boolean,
+    seen?: Pick<PreviewResponse, 'digest' | 'forecast'>,
+  ) => HttpRequestSpec
   /** The equivalent command line. */
   readonly command: string
   /** A validation error, if the input is invalid. */
@@ -66,9 +70,13 @@ export interface DraftRequest {
 }
 
 function createRingRequest(body: ChangeBody, command: string): DraftRequest {
-  const build: DraftRequest['build'] = (dry, ifRecord) =>
+  const build: DraftRequest['build'] = (dry, seen) =>
     buildHttpRequest('POST /v1/changes', {
-      body: { ...body, ...(dry && { dry }), ...(ifRecord !== undefined && { ifRecord }) },
+      body: {
+        ...body,
+        ...(dry && { dry }),
+        ...(seen && { ifRecord: seen.digest, ifForecast: seen.forecast }),
+      },
     })
   return { build, command }
 }
