@@ -13,11 +13,12 @@ import {
 import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
 import { readReasons } from '../../src/cluster/record/record-reasons.ts'
 import { applyChanges, createJoiningNode, hostIdFor, planChanges, planOutcome } from './fixture.ts'
+import { NEXT_LEVEL } from './feature-levels.ts'
 import { STORED_LEVELS, storeAtLevel } from './stored-rings.ts'
 
 const SPECS = ['n1@dc1/a', 'n2@dc1/b', 'n3@dc2/a', 'n4@dc2/b', 'n5@dc2/c']
 const ring = createFirstRecord(
-  SPECS.map((spec) => createJoiningNode(spec, 2, 15)),
+  SPECS.map((spec) => createJoiningNode(spec, 2, BASE_FEATURE_LEVEL)),
   0,
 )
 
@@ -29,26 +30,29 @@ function recover(parent: EncodedRecord): EncodedRecord {
   return recovery.encoded
 }
 
-test.each(STORED_LEVELS)('the record after one of level %i has level 15, and no more', (level) => {
-  const { record } = storeAtLevel(ring, level)
-  const members = record.members.map((member) => ({ ...member, features: MAX_FEATURE_LEVEL }))
-  const raised = applyChanges({ ...ring, record: { ...record, members } }, [])
-  expect(raised.record.features).toBe(15)
-  expect(raised.record.locks?.voters).toHaveLength(5)
-  expect(readReasons(raised.record)[0]?.reason).toEqual({
-    code: 'level.raised',
-    from: level,
-    to: 15,
-  })
-  expect(decodeRecord(raised.bytes.slice())?.record).toEqual(raised.record)
-  expect(planChanges(raised, []).kind).toBe('nothing')
-})
+test.each(STORED_LEVELS)(
+  'the record after one of level %i has the base level, and no more',
+  (level) => {
+    const { record } = storeAtLevel(ring, level)
+    const members = record.members.map((member) => ({ ...member, features: NEXT_LEVEL }))
+    const raised = applyChanges({ ...ring, record: { ...record, members } }, [])
+    expect(raised.record.features).toBe(BASE_FEATURE_LEVEL)
+    expect(raised.record.locks?.voters).toHaveLength(5)
+    expect(readReasons(raised.record)[0]?.reason).toEqual({
+      code: 'level.raised',
+      from: level,
+      to: BASE_FEATURE_LEVEL,
+    })
+    expect(decodeRecord(raised.bytes.slice())?.record).toEqual(raised.record)
+    expect(planChanges(raised, []).kind).toBe('nothing')
+  },
+)
 
-test('a member that has not reported since the rise keeps the ring from level 16', () => {
-  const raised = applyChanges(storeAtLevel(ring, 14), [])
-  expect(planOutcome(raised, { kind: 'upgrade', features: 16 }).reason).toMatchObject({
+test('a member that has not reported since the rise keeps the ring from the next level', () => {
+  const raised = applyChanges(storeAtLevel(ring, BASE_FEATURE_LEVEL - 1), [])
+  expect(planOutcome(raised, { kind: 'upgrade', features: NEXT_LEVEL }).reason).toMatchObject({
     code: 'level.unsupported',
-    supported: 14,
+    supported: BASE_FEATURE_LEVEL - 1,
   })
 })
 
@@ -57,22 +61,24 @@ test.each(STORED_LEVELS)('a recovery keeps level %i, and the next record raises 
   expect(recovered.record.features).toBe(level)
   expect(decodeRecord(recovered.bytes.slice())?.record).toEqual(recovered.record)
   const { record } = applyChanges(recovered, [])
-  expect(record.features).toBe(15)
+  expect(record.features).toBe(BASE_FEATURE_LEVEL)
   expect(record.locks?.voters).toHaveLength(1)
 })
 
 // No ballot compares these records, so two digests would be two rings.
 test.each([
-  [14, '49a70591268da1098ec8085604fb0d42e50c5227d884720b9a93227883c775ba'],
   [15, 'bf3888b1e537a07a0d975fd41aff83a1ec65045905ada50880b6e37f1fb48d26'],
-])('a recovery at level %i builds the record that 0.13.0 builds', (level, digest) => {
+  [16, '0421561c48fd4991ceeefd9feb1d1cf165a6547c1208a8edbcd3d652cada8629'],
+])('a recovery at level %i builds the record that 0.14.0 builds', (level, digest) => {
   expect(recover(storeAtLevel(ring, level)).digest).toBe(digest)
 })
 
-test('nodes of both releases bootstrap the record that 0.13.0 builds', () => {
-  const nodes = SPECS.map((spec, i) => createJoiningNode(spec, 2, i < 2 ? 15 : 16))
+test('nodes of both releases bootstrap the record that 0.14.0 builds', () => {
+  const nodes = SPECS.map((spec, i) =>
+    createJoiningNode(spec, 2, i < 2 ? BASE_FEATURE_LEVEL : NEXT_LEVEL),
+  )
   expect(createFirstRecord(nodes, 0).digest).toBe(
-    'b5e917a7a01c96075bc0bea06f2d071014b2ae688f2c4315c89b2df5f499464a',
+    'f4b24ac1799e2cdaa3670bb190a4499e6b5d3399f4a48ff2882ffba572f32085',
   )
 })
 

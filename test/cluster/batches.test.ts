@@ -9,7 +9,7 @@ import { previewChange } from '../../src/cluster/changes/preview/preview.ts'
 import { planStreamTasks } from '../../src/cluster/changes/streaming/stream-tasks.ts'
 import { getTokenRing } from '../../src/cluster/plan/layout.ts'
 import { listMoveParts } from '../../src/cluster/record/batch.ts'
-import { BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
 import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'
 import {
   applyChanges,
@@ -75,7 +75,7 @@ describe('starting a batch', () => {
   })
 
   test('a tie-breaker and a node that is too old stay out of the batch', () => {
-    const tooOld = { kind: 'join', who: createJoiningNode('n9', 8, BASE_FEATURE_LEVEL) } as const
+    const tooOld = { kind: 'join', who: createJoiningNode('n9', 8, MAX_FEATURE_LEVEL - 1) } as const
     const { record } = applyChanges(six, [join('n7'), join('n10', 0), tooOld, join('n8')])
     expect(listMemberStates(record).slice(6)).toEqual(['n7 joining', 'n8 joining', 'n10'])
   })

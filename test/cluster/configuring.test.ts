@@ -1,5 +1,6 @@
 /** Tests how the planner changes cluster settings, keyspace replication and the feature level. */
 import { describe, expect, test } from '@jest/globals'
+import { BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
 import { readReasons } from '../../src/cluster/record/record-reasons.ts'
 import { parseClusterSettings } from '../../src/cluster/cluster-settings.ts'
 import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.ts'
@@ -17,6 +18,7 @@ import {
   planOutcome,
   withKeyspace,
 } from './fixture.ts'
+import { NEXT_LEVEL } from './feature-levels.ts'
 
 const threeNodeRing = bootstrapRing('n1', 'n2', 'n3')
 const configure = (name: string, value: string) => ({ kind: 'configure', name, value }) as const
@@ -172,51 +174,78 @@ test('a repeated request for a movement in progress is void and points to `murmu
 })
 
 const olderRing = createFirstRecord(
-  ['n1', 'n2', 'n3'].map((name) => createJoiningNode(name, 8, 15)),
+  ['n1', 'n2', 'n3'].map((name) => createJoiningNode(name, 8, BASE_FEATURE_LEVEL)),
   0,
 )
 
 test('the feature level can only be raised to a level that every member supports', () => {
-  const upgrade = { kind: 'upgrade', features: 16 } as const
+  const upgrade = { kind: 'upgrade', features: NEXT_LEVEL } as const
   expect(planOutcome(olderRing, upgrade)).toMatchObject({
     kind: 'refused',
-    reason: { code: 'level.unsupported', node: 'n1', supported: 15, requested: 16 },
+    reason: {
+      code: 'level.unsupported',
+      node: 'n1',
+      supported: BASE_FEATURE_LEVEL,
+      requested: NEXT_LEVEL,
+    },
     next: expect.stringContaining('n1'),
   })
-  expect(planOutcome(olderRing, { kind: 'upgrade', features: 15 })).toMatchObject({
+  expect(planOutcome(olderRing, { kind: 'upgrade', features: BASE_FEATURE_LEVEL })).toMatchObject({
     kind: 'void',
   })
   const { record } = olderRing
-  const members = record.members.map((member) => ({ ...member, features: 16 }))
+  const members = record.members.map((member) => ({ ...member, features: NEXT_LEVEL }))
   const upgradable = { ...olderRing, record: { ...record, members } }
   const raised = applyChanges(upgradable, [upgrade])
-  expect(raised.record.features).toBe(16)
-  expect(planOutcome(raised, { kind: 'join', who: createJoiningNode('n4', 8, 15) })).toMatchObject({
+  expect(raised.record.features).toBe(NEXT_LEVEL)
+  expect(
+    planOutcome(raised, { kind: 'join', who: createJoiningNode('n4', 8, BASE_FEATURE_LEVEL) }),
+  ).toMatchObject({
     kind: 'refused',
-    reason: { code: 'level.node-too-old', node: 'n4', supported: 15, level: 16 },
+    reason: {
+      code: 'level.node-too-old',
+      node: 'n4',
+      supported: BASE_FEATURE_LEVEL,
+      level: NEXT_LEVEL,
+    },
   })
 })
 
 test('the feature level can be raised once every upgraded member has reported its supported level', () => {
-  const features = 16
+  const features = NEXT_LEVEL
   const upgraded = ['n1', 'n2', 'n3'].reduce(
     (record, name) =>
       applyChanges(record, [{ kind: 'understand', hostId: hostIdFor(name), features }]),
     olderRing,
   )
-  expect(upgraded.record.members.map((member) => member.features)).toEqual([16, 16, 16])
+  expect(upgraded.record.members.map((member) => member.features)).toEqual([
+    NEXT_LEVEL,
+    NEXT_LEVEL,
+    NEXT_LEVEL,
+  ])
   expect(readReasons(upgraded.record)).toMatchObject([
-    { reason: { code: 'level.reported', node: 'n3', supported: 16 } },
+    { reason: { code: 'level.reported', node: 'n3', supported: NEXT_LEVEL } },
   ])
   const raised = applyChanges(upgraded, [{ kind: 'upgrade', features }])
-  expect(raised.record.features).toBe(16)
-  const older = { kind: 'understand', hostId: hostIdFor('n2'), features: 15 } as const
+  expect(raised.record.features).toBe(NEXT_LEVEL)
+  const older = {
+    kind: 'understand',
+    hostId: hostIdFor('n2'),
+    features: BASE_FEATURE_LEVEL,
+  } as const
   expect(applyChanges(upgraded, [older]).record.members.map((each) => each.features)).toEqual([
-    16, 15, 16,
+    NEXT_LEVEL,
+    BASE_FEATURE_LEVEL,
+    NEXT_LEVEL,
   ])
   expect(planOutcome(raised, older)).toMatchObject({
     kind: 'refused',
-    reason: { code: 'level.node-too-old', node: 'n2', supported: 15, level: 16 },
+    reason: {
+      code: 'level.node-too-old',
+      node: 'n2',
+      supported: BASE_FEATURE_LEVEL,
+      level: NEXT_LEVEL,
+    },
   })
   expect(planOutcome(raised, { ...older, features })).toMatchObject({ kind: 'void' })
   expect(planOutcome(olderRing, { ...older, hostId: hostIdFor('n9') })).toMatchObject({

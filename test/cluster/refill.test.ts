@@ -13,7 +13,6 @@ import {
   computeRequiredRefills,
   getAffectedReplicas,
 } from '../../src/cluster/plan/affected-ranges.ts'
-import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
 import { Placement } from '../../src/ring/placement.ts'
 import type { Member } from '../../src/ring/member.ts'
 import {
@@ -237,11 +236,9 @@ describe('when two replicas become one', () => {
   const listTargets = (each: RingRecord) => getAffectedReplicas(each, at(each.moves, 0)).targets
   const listTasks = (each: RingRecord) => planStreamTasks(each, at(each.moves, 0), hostIdFor('n1'))
 
-  test('the remaining replica is refilled once the feature level rises, also during the movement', () => {
+  test('the remaining replica is refilled', () => {
     const lowered = applyChanges(pair, [{ kind: 'alter', name: 'shop', replication }]).record
-    const atLevel = (features: number) => ({ ...lowered, features })
-    expect(listTargets(atLevel(BASE_FEATURE_LEVEL))).toEqual([])
-    expect(listTargets(atLevel(MAX_FEATURE_LEVEL))).toEqual(['n1', 'n2'].map(hostIdFor))
+    expect(listTargets(lowered)).toEqual(['n1', 'n2'].map(hostIdFor))
   })
 
   test('a decommission refills every range from the leaving replica', () => {

@@ -1,4 +1,4 @@
-/** Builds the ring records that releases before 0.13.0 left on disk. */
+/** Builds the ring records below the base level that earlier releases left on disk. */
 import { assertDefined } from '../../src/base/assert.ts'
 import { BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.ts'

@@ -9,7 +9,7 @@ import { createFirstRecord } from '../../src/cluster/plan/first-record.ts'
 import { getTokenRing } from '../../src/cluster/plan/layout.ts'
 import { EMPTY_PLANNER_INPUTS, withDownMembers } from '../../src/cluster/plan/plan.ts'
 import { listMoveParts } from '../../src/cluster/record/batch.ts'
-import { BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.ts'
 import { findRingMember, listNodeNames } from '../../src/cluster/record/record.ts'
 import { getPlacement } from '../../src/ring/placement.ts'
@@ -249,7 +249,10 @@ test.each([
   ['node.already-member', pair('n3', 'n2@b')],
   ['node.not-member', pair('n7', 'n4@c')],
   ['leave.too-few-racks', pair('n3', 'n4@a')],
-  ['level.node-too-old', { ...leave('n3'), to: createJoiningNode('n4@c', 4, BASE_FEATURE_LEVEL) }],
+  [
+    'level.node-too-old',
+    { ...leave('n3'), to: createJoiningNode('n4@c', 4, MAX_FEATURE_LEVEL - 1) },
+  ],
 ])('a decommission with a successor is refused for %s', (code, change) => {
   expect(planOutcome(createRing(['n1@a', 'n2@b', 'n3@c']), change)).toMatchObject({
     kind: 'refused',

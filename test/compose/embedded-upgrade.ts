@@ -13,6 +13,7 @@ import { waitForExit } from '../harness/live-cluster.ts'
 import { buildCommit, LAST_RELEASE } from '../harness/release-builds.ts'
 import { until } from '../harness/until.ts'
 import { UpgradeLoad } from '../released/upgrade-load.ts'
+import { HAS_NEW_LEVEL } from '../cluster/feature-levels.ts'
 
 const INSTANCES = 3
 const [kind, home = ''] = process.argv.slice(2)
@@ -98,6 +99,7 @@ async function waitForLevel(level: number): Promise<void> {
 }
 
 async function raiseLevel(): Promise<void> {
+  if (!HAS_NEW_LEVEL) return
   const isAdvised = async (): Promise<boolean> =>
     (await connect().doctor()).findings.some(({ code }) => code === 'features.unused')
   await until(isAdvised, "the doctor's advice")

@@ -18,7 +18,7 @@ image_with "packages-$suite" "host-$suite" 'apt-get install python3-venv rpm'
 hosts "packages-$suite" --systemd always
 within 60 on_all 'systemctl is-system-running' >/dev/null
 in=/release check 'the .deb installs' on 1 "$(doc_command docs/install.md 'dpkg --install')"
-in=/release check 'the archive installs' on 2 "$(doc_command docs/packages.md 'tar -xzf murmur-0.14.0-linux-x64.tar'); $(doc_command docs/packages.md 'ln -sf /opt/murmur-0.14.0-linux-x64/')"
+in=/release check 'the archive installs' on 2 "$(doc_command docs/packages.md 'tar -xzf murmur-0.15.0-linux-x64.tar'); $(doc_command docs/packages.md 'ln -sf /opt/murmur-0.15.0-linux-x64/')"
 in=/release check 'the wheel installs' on 3 "$(doc_command docs/packages.md 'python3 -m venv'); $(doc_command docs/packages.md '/opt/murmuration/bin/pip')
   $(doc_command docs/packages.md 'ln -s /opt/murmuration')"
 join_with_token() {
@@ -32,7 +32,7 @@ check 'three agents form a ring with the join token of the first' join_with_toke
 install_services_manually() {
   local unit
   unit="$(doc_command docs/packages.md 'useradd'); $(doc_command docs/packages.md 'install -D -m 644'); $(doc_command docs/packages.md 'install -m 644')"
-  in=/opt/murmur-0.14.0-linux-x64/share on 2 "$unit" || return
+  in=/opt/murmur-0.15.0-linux-x64/share on 2 "$unit" || return
   in=/opt/murmuration/share/murmuration on 3 "$unit" || return
   on 1 "$(doc_command docs/install.md 'murmur cluster join-token --first')" || return
   for i in 2 3; do on 1 'cat join' | on $i 'cat >join'; done

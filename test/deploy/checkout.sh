@@ -47,5 +47,5 @@ hosts docker --interactive --init --entrypoint sh
 start_in_background 1 'dockerd --iptables=false --ip-forward=false --bridge=none --storage-driver vfs'
 within 60 on 1 'docker info' >/dev/null 2>&1 || on 1 'tail log'
 in=/release check 'Docker loads the image, with its health check' on 1 "$(doc_command docs/packages.md 'podman load' | sed s/podman/docker/)
-  docker inspect --format '{{.Config.Healthcheck.Test}}' localhost/murmur:0.14.0 | grep MURMUR_HEALTH_FILE"
+  docker inspect --format '{{.Config.Healthcheck.Test}}' localhost/murmur:0.15.0 | grep MURMUR_HEALTH_FILE"
 print_summary

@@ -3,7 +3,7 @@
 # own network namespace, so the machine's network is not changed.
 # shellcheck source=lib.sh
 . "$(dirname "$0")/lib.sh"
-require root docker-compose ip nsenter image:localhost/murmur:0.14.0
+require root docker-compose ip nsenter image:localhost/murmur:0.15.0
 export DOCKER_HOST=unix://$WORK/podman.sock
 end() {
   docker-compose --file "$CHECKOUT/deploy/compose.yaml" down --volumes --timeout 15 >/dev/null 2>&1 || true
@@ -27,7 +27,7 @@ within 10 test -S "$WORK/podman.sock"
 # podman relies on systemd timers for health checks. This loop replaces them.
 (while sleep 5; do for each in $(podman ps --quiet); do podman healthcheck run "$each" || true; done; done) >"$WORK/checks.log" 2>&1 &
 checks=$!
-podman tag localhost/murmur:0.14.0 docker.io/library/murmur
+podman tag localhost/murmur:0.15.0 docker.io/library/murmur
 from=$SECONDS
 check 'the services start and become healthy' eval "$(doc_command docs/kubernetes.md 'docker compose --file deploy/compose.yaml up')"
 echo "after $((SECONDS - from)) s"

@@ -32,8 +32,8 @@ test.each([
 
 test.each([
   ['0.9.0', false],
-  ['0.12.0', false],
-  ['0.13.0', true],
+  ['0.13.0', false],
+  ['0.14.0', true],
   ['0.100.0', true],
   ['1.0.0', true],
 ])('whether an upgrade stops a running agent of %s is %p', (version, stops) => {

@@ -72,7 +72,6 @@ join_mixed_cluster() {
   on 3 "murmur wait --normal db5"
 }
 
-# Level 16 plans the first of these changes differently.
 change_replication() {
   local factor
   for factor in 1 2; do on 1 "murmur keyspace alter shop --replication dc1=$factor --wait"; done
@@ -80,7 +79,8 @@ change_replication() {
 
 refuse_level_beside_old_standby() {
   replace_package "$new" 3
-  on 1 'if murmur config upgrade --json >refusal 2>&1; then exit 1; fi; grep db4 refusal'
+  [ "$new_level" = "$old_level" ] ||
+    on 1 'if murmur config upgrade --json >refusal 2>&1; then exit 1; fi; grep db4 refusal'
   within $LIMIT expect_cluster "$old_level" 2
 }
 
@@ -96,12 +96,12 @@ upgrade_all() {
 }
 
 raise_level() {
+  [ "$new_level" != "$old_level" ] || return 0
   within $LIMIT on 1 'murmur doctor --json | grep features.unused'
   on 1 "$(doc_command docs/upgrade.md 'murmur config upgrade')"
   within $LIMIT expect_cluster "$new_level" 1
 }
 
-# The purge also deletes what the last release's scripts have created.
 retire_a_member() {
   on 1 'murmur decommission db5 --wait'
   on 5 'dpkg --purge murmur; [ ! -e /usr/lib/murmur ]'

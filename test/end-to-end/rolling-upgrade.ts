@@ -18,7 +18,7 @@ import { getVersion } from '../../src/agent/system/release.ts'
 import { Random } from '../../src/base/random.ts'
 import { callAgent } from '../../src/cli/client/api.ts'
 import { listLocalAgents } from '../../src/cli/client/local-agents.ts'
-import { MAX_FEATURE_LEVEL, BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
 import { ensureBuilt, freeBasePort, LiveCluster, WITHOUT_KEY } from '../harness/live-cluster.ts'
 import { WorkloadClient } from '../harness/consistency/client.ts'
 import { until } from '../harness/consistency/topology-steps.ts'
@@ -26,6 +26,7 @@ import { Ledger } from '../harness/consistency/ledger.ts'
 import { readValuesAtAll } from '../harness/consistency/consistency-run.ts'
 import { buildCommit, LAST_RELEASE } from '../harness/release-builds.ts'
 import { RELEASES } from '../released/fixtures.ts'
+import { HAS_NEW_LEVEL } from '../cluster/feature-levels.ts'
 
 const { values } = parseArgs({
   options: {
@@ -219,6 +220,7 @@ function reweightNode(name: string, weight: number, coordinator: string): Promis
 async function raiseFeatureLevel(): Promise<void> {
   ringLevels = [BASE_FEATURE_LEVEL]
   await verifyVersions()
+  if (!HAS_NEW_LEVEL) return
   await runStep('the feature level rises', async () => {
     await runCommand('new', 'config', 'upgrade', '--api', cluster.url('n1'))
     ringLevels = [MAX_FEATURE_LEVEL]

@@ -32,7 +32,7 @@ const SEED = 1
  * The level is part of the ring record, whose digest decides whose turn it is to propose. It is
  * fixed, because the comments of the scripts name that node.
  */
-const FEATURE_LEVEL = 15
+const FEATURE_LEVEL = 16
 
 /** Which messages and events are shown. */
 export interface OutputFilter {

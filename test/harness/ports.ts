@@ -24,9 +24,9 @@ const CLUSTER_POOL: PortPool = { start: 10_400, end: 20_000, blockSize: 150 }
 const SINGLE_POOL: PortPool = { start: 27_100, end: 30_000, blockSize: 2 }
 const RELEASED_PORTS_LOCK = 26_099
 
-/** Each archive in test/released uses the first hundred ports of one thousand, from 14,000 on. */
+/** Each archive in test/released uses the first hundred ports of one thousand, from 13,000 on. */
 function isReleasedPort(port: number): boolean {
-  return port >= 14_000 && port % 1000 < 100
+  return port >= 13_000 && port % 1000 < 100
 }
 
 /**

@@ -5,12 +5,13 @@ import { serveChange } from '../../src/agent/api/changes.ts'
 import { removeFromRing, leaveRing } from '../../src/agent/runtime/ring-departures.ts'
 import { STORE_KIND_METADATA_KEY } from '../../src/base/metadata-keys.ts'
 import type { RingChange } from '../../src/cluster/change-request.ts'
-import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { BASE_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
 import { createFencingFloorHandlers } from '../../src/features/locks/agent/fencing-floor.ts'
 import type { OperatorRequest } from '../../src/operations/request.ts'
 import { networkTopologyStrategy } from '../../src/ring/replication.ts'
 import { AssembledCluster } from '../agent/assembled-cluster.ts'
 import { createClusterReport } from '../../src/agent/api/responses/ring-reports.ts'
+import { HAS_NEW_LEVEL, NEXT_LEVEL } from '../cluster/feature-levels.ts'
 
 type Agent = ReturnType<AssembledCluster['agent']>
 
@@ -36,6 +37,8 @@ const removal = (node: string) => ({
   library: (agent: Agent) => removeFromRing(agent, [node]),
   line: `remove ${node}`,
 })
+
+const UPGRADE = { kind: 'upgrade', features: NEXT_LEVEL } as const
 
 const CASES: readonly Case[] = [
   { title: 'a removal at an application host', at: 'web', ...removal('n4') },
@@ -108,9 +111,9 @@ const CASES: readonly Case[] = [
   },
   {
     title: 'an upgrade beside an older agent',
-    request: { kind: 'upgrade' },
-    change: () => ({ kind: 'upgrade', features: MAX_FEATURE_LEVEL }),
-    line: 'config upgrade',
+    request: UPGRADE,
+    change: () => UPGRADE,
+    ...(HAS_NEW_LEVEL && { line: 'config upgrade' }),
   },
 ]
 
@@ -140,7 +143,7 @@ async function createCluster(
     await world.runAsync(5000)
   }
   await startMembers(BASE_FEATURE_LEVEL)
-  await startMembers(MAX_FEATURE_LEVEL)
+  await startMembers(NEXT_LEVEL)
   cluster.start('web', { ...outsider, featureLevel: BASE_FEATURE_LEVEL })
   await submit({
     kind: 'create',
@@ -226,10 +229,10 @@ test('a command takes the override of the API', async () => {
 test('an older standby agent holds up an upgrade only while it runs, and can be forgotten twice', async () => {
   const cluster = await createCluster({ standby: true, ephemeral: false })
   const { sources } = cluster.agent('n1')
-  expect((await serveChange({ kind: 'upgrade' }, sources)).status).toBe(409)
+  expect((await serveChange(UPGRADE, sources)).status).toBe(409)
   cluster.world.crash(cluster.world.host('web'))
   await cluster.waitFor(() => cluster.member('web').liveness === 'down')
-  expect((await serveChange({ kind: 'upgrade' }, sources)).status).toBe(202)
+  expect((await serveChange(UPGRADE, sources)).status).toBe(202)
   const forget = (node: string) => serveChange({ kind: 'forget', node }, sources)
   expect(await forget('web')).toMatchObject({ status: 202, body: { nodes: [{ name: 'web' }] } })
   expect(await forget('web')).toMatchObject({ status: 202, body: { changed: false } })
@@ -242,9 +245,9 @@ test('agreement waits for a member that is behind, but not for an agent that is 
   const report = () => createClusterReport(cluster.agent('n1').sources)
   world.sendCommand(world.host('n1'), {
     kind: 'intend',
-    change: { kind: 'upgrade', features: MAX_FEATURE_LEVEL },
+    change: UPGRADE,
   })
-  await cluster.waitFor(() => report().features === MAX_FEATURE_LEVEL && report().agreed)
+  await cluster.waitFor(() => report().features === NEXT_LEVEL && report().agreed)
   expect(report().versions[1]?.nodes).toEqual(['web'])
 
   const { sources } = cluster.agent('n1')

@@ -30,6 +30,7 @@ import { encodeStoreStatus } from '../../src/reports/metadata/store-metadata.ts'
 import { encodeVotes } from '../../src/reports/metadata/vote-metadata.ts'
 import * as channels from '../../src/features/channels/agent/channel-codec.ts'
 import { PING_METHOD } from '../../src/features/common/agent/rpc/rpc-frame.ts'
+import * as history from '../../src/features/history/agent/messages.ts'
 import * as samples from '../../src/features/kv/agent/key-sampler.ts'
 import { LATENCY_METHOD, summaryCodec } from '../../src/features/kv/agent/latency.ts'
 import {
@@ -52,6 +53,7 @@ import {
 } from '../../src/features/kv/core/streaming/snapshot-scans.ts'
 import * as streaming from '../../src/features/kv/core/streaming/streaming-codec.ts'
 import { STREAM_DIFFERENCES_METHOD } from '../../src/features/kv/core/streaming/streaming-source.ts'
+import { encodeShareReply } from '../../src/features/sharding/agent/share-messages.ts'
 import { FORGOTTEN_INCARNATION } from '../../src/gossip/table/forgotten.ts'
 import { decodeGossipMessage } from '../../src/gossip/wire/codec.ts'
 import * as stops from '../../src/stops/stop-messages.ts'
@@ -224,6 +226,25 @@ const messages: Readonly<Record<string, Uint8Array | null | undefined>> = {
     hostA,
     hostB,
   ]),
+  'store that awaits a report': encodeStoreStatus({ state: 'down', address: null }, [], true),
+  'failure of a shard with a code': encodeShareReply({ kind: 'failed', why: 'full', code: 'a.b' }),
+  'request for a history': encodeOrThrow(history.readRequest, {
+    ...{ now: time, since: time - 2, until: time - 1, maxBytes: 300 },
+    ...{
+      topics: ['runs', 'members', 'flapping', 'suspicions'],
+      subjects: [hostA],
+      mentions: ['n2'],
+    },
+  }),
+  'excerpt of a history': encodeOrThrow(history.readResponse, {
+    ...{ text: 'é', begins: time - 4, cutUntil: time - 3 },
+    ...{ clockSetAt: time - 2, startedAt: time - 1, now: time },
+  }),
+  'question about a probe': encodeOrThrow(history.probeRequest, { origin: hostA, id: move }),
+  'report of a probe': encodeOrThrow(history.probeResponse, {
+    ...{ generation: 7, ageMicros: 2000, ringDigest: move },
+    ...{ epoch: 300, members: 5, membersDigest: 0xfedcba98 },
+  }),
   'identity query': encodeIdentityQuery('orders', hostA),
   'full member table': fullTable,
   'split batch': forwarding.encodeForwardRequest({
@@ -372,6 +393,7 @@ export const byteSamples: Readonly<Record<string, string>> = {
   'RPC methods of a snapshot': [SNAPSHOT_BARRIER_METHOD, SNAPSHOT_ROWS_METHOD].join(' '),
   'RPC methods that test a link': [ECHO_METHOD, PING_METHOD.toString()].join(' '),
   'RPC methods that report requests': [samples.USAGE_METHOD, LATENCY_METHOD].join(' '),
+  'RPC methods of the history': [history.READ_METHOD, history.PROBE_METHOD].join(' '),
   'incarnation of a forgotten member': String(FORGOTTEN_INCARNATION),
   'record size limit': String(MAX_RECORD_BYTES),
   ...Object.fromEntries(

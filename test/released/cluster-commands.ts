@@ -46,7 +46,7 @@ const VIEWS = [
   ...['kv get shop alice', 'kv replicas shop alice', 'kv verify shop rows.csv'],
   ...['kv top --seconds 1', 'cluster join-token', 'plan ownership', 'rebalance --dry-run'],
   ...['reweight n2 2 --dry-run', 'decommission n3 --force --dry-run'],
-  ...['keyspace sizes', 'kv latency'],
+  ...['keyspace sizes', 'kv latency', 'history', 'convergence'],
 ]
 
 /** Starts three agents, and takes them through rows, settings, a stop and a removal. */

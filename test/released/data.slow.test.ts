@@ -13,6 +13,7 @@ import { reserveReleasedPorts } from '../harness/ports.ts'
 import { until } from '../harness/until.ts'
 import { ArchivedCluster } from './archived-cluster.ts'
 import { INTERRUPTED_MOVEMENTS, LAST_RELEASE, RELEASES } from './fixtures.ts'
+import { HAS_NEW_LEVEL } from '../cluster/feature-levels.ts'
 
 const MEMBERS = ['n1', 'n3', 'n4']
 const CONSUL_ADDRESS = '127.0.0.1:23050'
@@ -30,6 +31,7 @@ const LEVEL_NAMES: Readonly<Record<number, string>> = {
   13: 'thirteen',
   14: 'fourteen',
   15: 'fifteen',
+  16: 'sixteen',
 }
 /** The longest wait for replicas that the API accepts. */
 const READ_TIMEOUT_MS = 30_000
@@ -69,6 +71,7 @@ function waitForBaseLevel(client: Client): Promise<void> {
 }
 
 async function raiseFeatureLevel(cluster: ArchivedCluster, client: Client): Promise<void> {
+  if (!HAS_NEW_LEVEL) return
   // The members first have to record that they support the level.
   await until(async () =>
     (await client.doctor()).findings.some(({ code }) => code === 'features.unused'),

@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import type { JoiningNode } from '../../src/cluster/change-request.ts'
 
-/** Version 0.13.0. Checks of mixed-version clusters run it beside this build. */
-export const LAST_RELEASE = 'fdc04e6d8'
+/** Version 0.14.0. Checks of mixed-version clusters run it beside this build. */
+export const LAST_RELEASE = 'a9143df81'
 
 /** The releases, oldest first, each with the highest feature level that it supports. */
 export const RELEASES = [
@@ -24,6 +24,7 @@ export const RELEASES = [
   { build: '635e3acf7', level: 13 },
   { build: '81d04116d', level: 14 },
   { build: 'fdc04e6d8', level: 15 },
+  { build: 'a9143df81', level: 16 },
 ] as const
 
 export function readFixture(name: string): string {
@@ -107,4 +108,5 @@ export const INTERRUPTED_MOVEMENTS = [
   { build: '635e3acf7', command: ['local', 'add'], stage: 'prepare' },
   { build: '81d04116d', command: ['local', 'add'], stage: 'read-new' },
   { build: 'fdc04e6d8', command: ['local', 'add'], stage: 'prepare' },
+  { build: 'a9143df81', command: ['local', 'add'], stage: 'read-new' },
 ] as const

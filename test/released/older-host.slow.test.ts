@@ -1,4 +1,4 @@
-/** Raises the feature level of an upgraded ring, beside an application host of the last release. */
+/** Runs an application host of the last release beside an upgraded ring, and raises the feature level. */
 import { afterAll, expect, test } from '@jest/globals'
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -6,6 +6,7 @@ import * as v from 'valibot'
 import { ensureBuilt, freeBasePort, LiveCluster } from '../harness/live-cluster.ts'
 import { buildCommit, LAST_RELEASE } from '../harness/release-builds.ts'
 import { until } from '../harness/until.ts'
+import { HAS_NEW_LEVEL } from '../cluster/feature-levels.ts'
 
 const cluster = new LiveCluster()
 let host: ChildProcess | undefined
@@ -21,7 +22,7 @@ async function run(program: string, ...args: string[]): Promise<void> {
   if (code !== 0) throw new Error(`murmur ${args.join(' ')} exited with ${code}: ${err}`)
 }
 
-test('the level rises only once the host has stopped', async () => {
+test('the host joins, and a level that it lacks is refused until it has stopped', async () => {
   await ensureBuilt()
   const builds = { old: buildCommit(LAST_RELEASE), new: cluster.program }
   const flags = ['-n', '1', '--expect', '1', '--base-port', String(await freeBasePort())]
@@ -30,7 +31,8 @@ test('the level rises only once the host has stopped', async () => {
   const upgrade = (...args: string[]) =>
     cluster.runInProcess('config', 'upgrade', '--json', '--api', cluster.url('n1'), ...args)
   const preview = async (): Promise<unknown> => JSON.parse((await upgrade('--dry-run')).out)
-  await until(async () => v.is(v.object({ verdict: v.literal('done') }), await preview()))
+  if (HAS_NEW_LEVEL)
+    await until(async () => v.is(v.object({ verdict: v.literal('done') }), await preview()))
 
   const { cluster: name, nodes } = await cluster.status('n1')
   const args = ['agent', '--standby', '--ephemeral', '--name', 'web', '--cluster', name]
@@ -41,16 +43,18 @@ test('the level rises only once the host has stopped', async () => {
   })
   await until(async () => Boolean((await cluster.status('n1')).applicationHosts?.[0]?.build))
 
-  expect(await preview()).toMatchObject({
-    verdict: 'refused',
-    code: 'level.unsupported',
-    values: { node: 'web' },
-  })
-  expect((await upgrade()).code).toBe(1)
+  if (HAS_NEW_LEVEL) {
+    expect(await preview()).toMatchObject({
+      verdict: 'refused',
+      code: 'level.unsupported',
+      values: { node: 'web' },
+    })
+    expect((await upgrade()).code).toBe(1)
 
-  host.kill()
-  await once(host, 'exit')
-  await until(async () => (await cluster.status('n1')).applicationHosts === undefined)
-  expect((await upgrade('--wait')).code).toBe(0)
+    host.kill()
+    await once(host, 'exit')
+    await until(async () => (await cluster.status('n1')).applicationHosts === undefined)
+    expect((await upgrade('--wait')).code).toBe(0)
+  }
   expect(await preview()).toMatchObject({ code: 'level.unchanged' })
 })

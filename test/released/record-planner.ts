@@ -23,7 +23,7 @@ import { createAllAcks, hostIdFor, createJoiningNode } from '../cluster/fixture.
 import { toHex, type PlannerCall, type PlannerHistory, type PlannerStep } from './fixtures.ts'
 import { replayCall } from './planner-replay.ts'
 
-const HISTORIES = 65
+const HISTORIES = 67
 const STEPS_PER_HISTORY = 70
 const MAX_INPUT_BYTES = 65_536
 /** In thousandths. The first is out of range. */
@@ -50,8 +50,8 @@ const SETTINGS = [
 /**
  * A request, an online recovery, several requests at once, the cancellation of one node's part of a
  * batch, the end of a handover of the lock voters alone, the voters' request to replace a dead lock
- * voter, or a step in which all nodes acknowledge and none requests. The nodes in `down` went down
- * after they had acknowledged.
+ * voter, a step in which all nodes have applied the record but none has streamed, or one in which all
+ * acknowledge and none requests. The nodes in `down` went down after they had acknowledged.
  */
 type OpeningStep =
   | RingChange
@@ -59,6 +59,7 @@ type OpeningStep =
   | { readonly kind: 'together'; readonly changes: readonly RingChange[] }
   | { readonly kind: 'withdraw'; readonly name: string }
   | { readonly kind: 'handOver' }
+  | { readonly kind: 'apply' }
   | { readonly kind: 'replaceLockVoter'; readonly name: string }
   | { readonly kind: 'acknowledge'; readonly down?: readonly string[] }
 
@@ -399,6 +400,18 @@ const OPENINGS: Readonly<Record<number, readonly OpeningStep[]>> = {
   65: ['phiThreshold', 'phiAcceptablePause', 'slowMemberTimeout'].flatMap((name) =>
     ['12', '12.0', '8', '30000', '-1', '', ''].map((value) => ({ kind: 'configure', name, value })),
   ),
+  66: [
+    { kind: 'create', name: 'shop', replication: simpleStrategy(2) },
+    { kind: 'alter', name: 'shop', replication: simpleStrategy(1) },
+    { kind: 'apply' },
+    ...COMPLETION,
+  ],
+  67: [
+    { kind: 'create', name: 'shop', replication: simpleStrategy(2) },
+    { kind: 'leave', hostId: hostIdFor('n2'), force: true },
+    { kind: 'apply' },
+    ...COMPLETION,
+  ],
 }
 
 /** Nodes that acknowledge nothing, by seed: a replaced node and most of the other datacenter. */
@@ -434,6 +447,7 @@ const LAYOUTS: Readonly<Record<number, Readonly<Record<string, number>>>> = {
   59: { 'dc1/a': 4 },
   60: { 'dc1/a': 3 },
   62: { 'dc1/a': 5 },
+  67: { 'dc1/a': 2 },
 }
 
 function encodeInputs(inputs: PlannerInputs): string {
@@ -495,6 +509,10 @@ class HistoryRecorder {
     }
     if (scripted?.kind === 'handOver') {
       const inputs = { ...createAllAcks(parent), requests: [], applied: [] }
+      return this.call(parent, { inputs: encodeInputs(inputs) })
+    }
+    if (scripted?.kind === 'apply') {
+      const inputs = { ...createAllAcks(parent), requests: [], streamed: [] }
       return this.call(parent, { inputs: encodeInputs(inputs) })
     }
     if (scripted?.kind === 'replaceLockVoter') {

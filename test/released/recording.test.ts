@@ -139,6 +139,16 @@ const LEVEL_15_RECORDING = {
   bootstrapStep: 38,
   traceHash: '65e6d6b9c774cc8c',
 }
+const LEVEL_16_RECORDING = {
+  file: 'test/released/recording-a9143df81.rec',
+  release: '0.14.0',
+  hostId: '2606413b-a51b-47be-af6c-ec7424c15c32',
+  began: '2027-01-10T07:57:36.067Z',
+  steps: 67,
+  receivedMessages: 22,
+  bootstrapStep: 39,
+  traceHash: '92f9afff45dea9aa',
+}
 const RECORDINGS = [
   LEVEL_4_RECORDING,
   LEVEL_5_RECORDING,
@@ -153,6 +163,7 @@ const RECORDINGS = [
   LEVEL_13_RECORDING,
   LEVEL_14_RECORDING,
   LEVEL_15_RECORDING,
+  LEVEL_16_RECORDING,
 ]
 
 async function replay(

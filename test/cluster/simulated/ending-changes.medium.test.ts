@@ -26,6 +26,7 @@ import {
   getRingView,
   listRingMembers,
 } from './ring-helpers.ts'
+import { NEXT_LEVEL } from '../feature-levels.ts'
 
 const STREAM_MS = 40_000
 const DETECTION_MS = 20_000
@@ -87,7 +88,7 @@ function createRing(racks = FIVE_NODES, initialLevel = MAX_FEATURE_LEVEL) {
       world.run(DETECTION_MS)
     },
     upgradeAgents: (): void => {
-      features = MAX_FEATURE_LEVEL
+      features = NEXT_LEVEL
       for (const host of [...world.live]) {
         world.crash(host)
         start(host.name)
@@ -142,7 +143,7 @@ describe('a rack dies while another node is decommissioned', () => {
 
 test('the voters object to a proposer that was paused, and has missed the deaths', () => {
   // Which of them has its turn before it learns of the deaths depends on the record's digest, and so on its level.
-  for (const level of [BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL])
+  for (const level of [BASE_FEATURE_LEVEL, NEXT_LEVEL])
     for (const paused of ['n1', 'n3', 'n4']) {
       const { world, members, decommission, remove } = createRing(FIVE_NODES, level)
       decommission('n1')
@@ -169,7 +170,7 @@ test('the death of one node does not delay a decommission', () => {
   expect(members()).toEqual(['n2', 'n3', 'n4', 'n5'])
 })
 
-test.each([BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL])(
+test.each([...new Set([BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL])])(
   'at level %i, a batch that a pending removal would roll back does not start',
   (level) => {
     const { world, members, view, request, add, crash, remove, decommission, start } = createRing(
@@ -233,7 +234,7 @@ describe('a node dies while its decommission waits behind a movement, and is rep
 })
 
 describe('an upgrade of the level while exchanges for older agents wait', () => {
-  const UPGRADE = { kind: 'upgrade', features: MAX_FEATURE_LEVEL, dry: false } as const
+  const UPGRADE = { kind: 'upgrade', features: NEXT_LEVEL, dry: false } as const
 
   /** The exchanges wait for their batch to close, which the caller brings about. */
   function createQueue() {
@@ -269,11 +270,11 @@ describe('an upgrade of the level while exchanges for older agents wait', () => 
     expect(getLevel()).toBe(BASE_FEATURE_LEVEL)
     setWindow('')
     world.run(4 * STREAM_MS)
-    expect([members(), getLevel()]).toEqual([['n3', 's1', 's2'], MAX_FEATURE_LEVEL])
+    expect([members(), getLevel()]).toEqual([['n3', 's1', 's2'], NEXT_LEVEL])
   })
 
   test.each([
-    { cancelled: 'the exchanges', level: MAX_FEATURE_LEVEL },
+    { cancelled: 'the exchanges', level: NEXT_LEVEL },
     { cancelled: 'the upgrade', level: BASE_FEATURE_LEVEL },
   ])('the wait ends if an operator cancels $cancelled', ({ cancelled, level }) => {
     const { world, request, ids, view, setWindow, getLevel } = createQueue()

@@ -4,7 +4,8 @@ import { expect, test } from '@jest/globals'
 import { createWorldWithRing } from '../../../simulations/engine/preloaded-ring.ts'
 import type { World } from '../../../simulations/engine/world.ts'
 import { setSha256Implementation } from '../../../src/cluster/record/digest.ts'
-import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
+import { BASE_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
+import { Node } from '../../../src/node/node.ts'
 import { isVoter } from '../../../src/cluster/record/record.ts'
 import { nth } from '../../gossip/simulated/cluster-helpers.ts'
 import {
@@ -16,6 +17,7 @@ import {
   submitChange,
   waitForRingRecord,
 } from './ring-helpers.ts'
+import { NEXT_LEVEL } from '../feature-levels.ts'
 
 setSha256Implementation((bytes) => createHash('sha256').update(bytes).digest())
 
@@ -30,7 +32,12 @@ function findWrongEpochs({ live }: World): string[] {
 }
 
 test('a large ring changes at the base level, and a member that missed its upgrade catches up', () => {
-  const world = createWorldWithRing({ nodes: 52, tokens: 1, features: BASE_FEATURE_LEVEL })
+  const world = createWorldWithRing({
+    nodes: 52,
+    tokens: 1,
+    features: BASE_FEATURE_LEVEL,
+    make: (options, now) => new Node({ ...options, features: NEXT_LEVEL }, now),
+  })
   // Preloaded metadata raises no events, so no voter sees the level that a member reported before
   // the preload, until that member's metadata changes.
   for (const host of world.hosts)
@@ -41,7 +48,7 @@ test('a large ring changes at the base level, and a member that missed its upgra
     world,
     world.hosts,
     ({ members, config }) => {
-      return config.length === 1 && members.every(({ features }) => features === MAX_FEATURE_LEVEL)
+      return config.length === 1 && members.every(({ features }) => features === NEXT_LEVEL)
     },
     60_000,
   )
@@ -49,10 +56,10 @@ test('a large ring changes at the base level, and a member that missed its upgra
   const absent = nth(nonVoters, 5)
   const others = world.hosts.filter((host) => host !== absent)
   partitionHosts(world, [absent])
-  submitChange(world, first, { kind: 'upgrade', features: MAX_FEATURE_LEVEL })
-  waitForRingRecord(world, others, ({ features }) => features === MAX_FEATURE_LEVEL)
+  submitChange(world, first, { kind: 'upgrade', features: NEXT_LEVEL })
+  waitForRingRecord(world, others, ({ features }) => features === NEXT_LEVEL)
   healPartition(world)
-  waitForRingRecord(world, world.hosts, ({ features }) => features === MAX_FEATURE_LEVEL)
+  waitForRingRecord(world, world.hosts, ({ features }) => features === NEXT_LEVEL)
   world.run(25_000)
   expect(findWrongEpochs(world)).toEqual([])
 }, 300_000)

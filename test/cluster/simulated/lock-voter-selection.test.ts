@@ -13,6 +13,7 @@ import {
   waitForRingRecord,
 } from './ring-helpers.ts'
 import { nth } from '../../gossip/simulated/cluster-helpers.ts'
+import { NEXT_LEVEL } from '../feature-levels.ts'
 
 const SEED = 3
 
@@ -30,10 +31,7 @@ test('a ring bootstraps with lock voters, at the level of its oldest node', () =
   const mixed = bootstrapCluster(3, {
     seed: SEED,
     make: (options, now, { name }) =>
-      new Node(
-        { ...options, features: name === 'n2' ? BASE_FEATURE_LEVEL : MAX_FEATURE_LEVEL },
-        now,
-      ),
+      new Node({ ...options, features: name === 'n2' ? BASE_FEATURE_LEVEL : NEXT_LEVEL }, now),
   })
   expect(getRingRecord(nth(mixed.hosts, 0))).toMatchObject({
     features: BASE_FEATURE_LEVEL,

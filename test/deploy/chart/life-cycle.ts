@@ -21,6 +21,7 @@ import { NAMESPACE, callKubernetes, listObjects } from './kubernetes.ts'
 import type { Claim, Pod, StatefulSet } from './kubernetes.ts'
 import { ROOT, createPodNetwork, loadImage } from './pod-sandbox.ts'
 import { WebTier } from './web-tier.ts'
+import { HAS_NEW_LEVEL } from '../../cluster/feature-levels.ts'
 
 const ZONES = ['a', 'b', 'c']
 const CONTROLLERS =
@@ -271,7 +272,7 @@ async function upgradeUnderMemoryQuota(): Promise<void> {
   await rollOut(() => runScript('helm rollback orders 1 --timeout 10m'))
   await rollOut(upgradeImage, {
     finish: async () => {
-      await runMurmur('config upgrade', 1)
+      if (HAS_NEW_LEVEL) await runMurmur('config upgrade', 1)
       await web.renew('current')
       await raiseFeatureLevel()
     },
@@ -284,6 +285,7 @@ async function upgradeUnderMemoryQuota(): Promise<void> {
 
 /** Follows the doctor's advice. */
 async function raiseFeatureLevel(): Promise<void> {
+  if (!HAS_NEW_LEVEL) return
   await waitUntilEqual(async () => {
     const { findings } = await connect().doctor()
     return findings.some(({ code }) => code === 'features.unused')

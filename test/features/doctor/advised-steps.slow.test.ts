@@ -9,7 +9,7 @@ import { openApi } from '../../../src/agent/api/server.ts'
 import { assertDefined } from '../../../src/base/assert.ts'
 import { runCli } from '../../../src/cli/run.ts'
 import { Node } from '../../../src/node/node.ts'
-import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
+import { BASE_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
 import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
 import { FINDINGS, type Finding, type FindingCode } from '../../../src/reports/finding.ts'
 import { simpleStrategy } from '../../../src/ring/replication.ts'
@@ -29,6 +29,7 @@ import {
 import { nth, findEvents, getGossipView } from '../../gossip/simulated/cluster-helpers.ts'
 import { createVirtualAgentSources } from '../../agent/virtual-agent.ts'
 import { runChecksAt } from './advice/findings.ts'
+import { NEXT_LEVEL } from '../../cluster/feature-levels.ts'
 
 const SEED = 31
 
@@ -194,14 +195,14 @@ function upgradedCluster(): BootstrappedCluster {
       return new Node({ ...options, dc, features }, now)
     },
   })
-  features = MAX_FEATURE_LEVEL
+  features = NEXT_LEVEL
   for (const host of hosts) {
     world.crash(host)
     world.start(host, world.seedsOf(host))
     world.run(5000)
   }
   waitForRingRecord(world, hosts, ({ members }) =>
-    members.every((member) => member.features === MAX_FEATURE_LEVEL),
+    members.every((member) => member.features === NEXT_LEVEL),
   )
   return { world, hosts }
 }

@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import { BUILD_METADATA_KEY } from '../../../src/base/metadata-keys.ts'
 import { formatStatusFooter } from '../../../src/cli/layout/status.ts'
 import { encodeBuild } from '../../../src/cluster/changes/wire/build-metadata.ts'
-import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
+import { BASE_FEATURE_LEVEL } from '../../../src/cluster/record/features.ts'
 import { encodeRecord } from '../../../src/cluster/record/record-codec.ts'
 import { diagnose } from '../../../src/features/doctor/core/doctor.ts'
 import type { MemberView } from '../../../src/gossip/view.ts'
@@ -15,14 +15,17 @@ import {
   fourNodeRing,
   NOW,
 } from '../../cluster/views.ts'
+import { NEXT_LEVEL } from '../../cluster/feature-levels.ts'
 
 const members = ['n1', 'n2', 'n3', 'n4'].map((name) => createMember(name))
-const upgradable = encodeRecord({ ...fourNodeRing.record, features: BASE_FEATURE_LEVEL })
+const upgradable = encodeRecord({
+  ...fourNodeRing.record,
+  features: BASE_FEATURE_LEVEL,
+  members: fourNodeRing.record.members.map((member) => ({ ...member, features: NEXT_LEVEL })),
+})
 
 function createHost(name: string, isOld: boolean, fields: Partial<MemberView> = {}): MemberView {
-  const [version, featureLevel] = isOld
-    ? ['1.0.0', BASE_FEATURE_LEVEL]
-    : ['2.0.0', MAX_FEATURE_LEVEL]
+  const [version, featureLevel] = isOld ? ['1.0.0', BASE_FEATURE_LEVEL] : ['2.0.0', NEXT_LEVEL]
   const value = encodeBuild({ version, commit: null, featureLevel })
   const facts = [{ key: BUILD_METADATA_KEY, value, version: 1 }]
   return createMember(name, { role: 'application-host', gossipOnly: true, facts, ...fields })

@@ -254,7 +254,7 @@ export class Proposals {
       this.blocked = addQuorumWaits([...proposable, ...omitted], this.blocked)
     if (!mayPropose || this.deps.proposer.isBallotInFlight || agreeing < needed) return
     // Its ballots could not succeed, and would keep the other voters from starting theirs.
-    if (isOutvotedByLastRelease(current.record, peers)) {
+    if (isOutvotedByLastRelease(current.record, this.self, peers)) {
       this.dueAt = now + RECHECK_INTERVAL_MS
       return
     }

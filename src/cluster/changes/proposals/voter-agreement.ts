@@ -38,16 +38,19 @@ export function getQuorumStatus(record: RingRecord, self: HostId, peers: Peers):
 
 /**
  * Whether voters of the last release would reject every record that this build plans. Below the base
- * level they keep the ring's own rules, whereas this build first raises the level.
+ * level they keep the ring's own rules, whereas this build first raises the level. Both releases may
+ * support the same levels, so only the version tells them apart.
  */
-export function isOutvotedByLastRelease(record: RingRecord, peers: Peers): boolean {
+export function isOutvotedByLastRelease(record: RingRecord, self: HostId, peers: Peers): boolean {
   if (record.features >= BASE_FEATURE_LEVEL) return false
+  const findVersion = (hostId: HostId): string | undefined =>
+    decodeBuild(peers.getPublishedValue(hostId, BUILD_METADATA_KEY))?.version
+  const localVersion = findVersion(self)
   const voters = getRingVoters(record)
-  const older = voters.filter(({ hostId }) => {
-    const build = decodeBuild(peers.getPublishedValue(hostId, BUILD_METADATA_KEY))
-    return build !== null && build.featureLevel <= BASE_FEATURE_LEVEL
-  })
-  return voters.length - older.length < majority(voters.length)
+  const alike = voters.filter(
+    ({ hostId }) => (findVersion(hostId) ?? localVersion) === localVersion,
+  )
+  return alike.length < majority(voters.length)
 }
 
 // ANCHOR: agreement
