@@ -8,8 +8,9 @@ import {
   type HistoryReadRequest,
 } from '../../src/features/history/agent/messages.ts'
 import { createHistoryService } from '../../src/features/history/agent/routes.ts'
-import { formatEntry, matchesFilter } from '../../src/features/history/core/entry.ts'
-import { fitToBudget } from '../../src/features/history/core/excerpt.ts'
+import { formatEntry } from '../../src/features/history/core/entry.ts'
+import { createExcerpt } from '../../src/features/history/core/excerpt.ts'
+import { TopicScan } from '../../src/features/history/core/segments.ts'
 import type { Identity } from '../../src/gossip/identity.ts'
 import { entersRing } from '../../src/gossip/role.ts'
 import { CLUSTER, emulatedAddress, type EmulatedCluster } from './emulated-cluster.ts'
@@ -20,14 +21,16 @@ const RESTARTS = 4
 const DOWNTIME_MS = 5000
 
 export function serveEmulatedHistory(cluster: EmulatedCluster): void {
-  const lines = listRestarts(cluster.listPresent())
+  const text = listRestarts(cluster.listPresent()).join('')
   /** The members have the same history, so the emulation filters it once for each survey. */
-  const excerpts = new Map<string, ReturnType<typeof fitToBudget>>()
+  const excerpts = new Map<string, ReturnType<typeof createExcerpt>>()
   const read = (request: HistoryReadRequest) => {
-    const excerpt = getOrCompute(excerpts, `${request.since} ${request.subjects.join()}`, () =>
-      fitToBudget([lines.filter((line) => matchesFilter(line, request))], request.maxBytes),
-    )
-    return Promise.resolve({ ...excerpt, begins: 0, clockSetAt: 0, startedAt: 0, now: Date.now() })
+    const excerpt = getOrCompute(excerpts, `${request.since} ${request.subjects.join()}`, () => {
+      const scan = new TopicScan('members', request, 0)
+      scan.add({ text, writtenAt: Date.now() })
+      return createExcerpt([scan], request, request.maxBytes, Date.now())
+    })
+    return Promise.resolve({ ...excerpt, startedAt: 0, now: Date.now() })
   }
   const report = () => {
     const agents = cluster.listPresent().filter(entersRing)
@@ -64,7 +67,5 @@ function listRestarts(members: readonly Identity[]): string[] {
       formatEntry({ ...about, time, event: 'member.down', detail: 'stop' }),
       formatEntry({ ...about, time: time + DOWNTIME_MS, event: 'member.up', detail: '' }),
     ]
-  })
-    .flat()
-    .map((line) => line.trimStart())
+  }).flat()
 }

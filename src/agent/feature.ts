@@ -8,7 +8,7 @@ import type { MessageText } from '../base/text/message.ts'
 import type { Rpc, Service } from '../base/rpc.ts'
 import type { Node, NodeCommand, NodeEvent } from '../node/node.ts'
 import type { Finding } from '../reports/finding.ts'
-import type { PastOutage } from '../reports/past-outage.ts'
+import type { PastOutages } from '../reports/past-outage.ts'
 import type { RingView } from '../reports/ring-view.ts'
 import type { SafeStopDeps } from '../stops/safe-stop.ts'
 import type { HostId } from '../gossip/identity.ts'
@@ -93,8 +93,8 @@ export interface FeatureState {
   finish?(): Promise<void>
   /** Returns the URL that a member's application has published. */
   readonly getMemberUrl?: (hostId: HostId) => string | undefined
-  /** Returns a member's outages that are over, oldest first. It does not wait long for the disk. */
-  readonly listPastOutages?: (hostId: HostId) => Promise<readonly PastOutage[]>
+  /** Returns a member's outages that are over. It does not wait long for the disk. */
+  readonly listPastOutages?: (hostId: HostId) => Promise<PastOutages>
   /** Returns the locks that a stop would release. */
   readonly getHeldLocks?: ApiSources['heldLocks']
   readonly fetchHighestToken?: ApiSources['fetchHighestToken']

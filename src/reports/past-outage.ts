@@ -6,3 +6,14 @@ export interface PastOutage {
   /** The detail of `member.down`, `left`, `removed`, or `stall` for the agent's own stall. */
   readonly cause: string
 }
+
+export interface PastOutages {
+  /** Oldest first. */
+  readonly outages: readonly PastOutage[]
+  /** The times of which the history may lack outages. */
+  readonly gaps: readonly {
+    readonly reason: 'unread' | 'lost' | 'cut'
+    readonly from: number
+    readonly to: number
+  }[]
+}

@@ -1,8 +1,9 @@
 /** Takes from a cluster's history the pauses that `murmur simulate cluster --since` replays. */
 import type { Millis } from '../../../src/base/machine.ts'
 import { formatCount } from '../../../src/base/text/quantity.ts'
-import { describeHistoryGaps, formatToSecond } from '../../../src/cli/layout/history-gaps.ts'
+import { describeHistoryGaps } from '../../../src/cli/layout/history-gaps.ts'
 import { formatNameList } from '../../../src/cli/layout/names.ts'
+import { formatZonedTime } from '../../../src/cli/layout/time-labels.ts'
 import { formatElapsed } from '../../../src/cli/layout/time.ts'
 import type { HistoryResponse } from '../../../src/client/api/history-schemas.ts'
 
@@ -78,7 +79,7 @@ export function describePauses(
 ): string[] {
   const getLongest = (pauses: PauseSelection['omitted']): string =>
     formatElapsed(pauses.reduce((longest, { lateness }) => Math.max(longest, lateness), 0))
-  const since = `since ${formatToSecond(history.since)}`
+  const since = `since ${formatZonedTime(history.since)}`
   const downs = replayed.filter(({ causedDown }) => causedDown).length
   const latest = unexplainedDowns.at(-1)
   return [
@@ -95,7 +96,7 @@ export function describePauses(
       ? []
       : [
           `No recorded pause explains ${formatCount(unexplainedDowns.length, 'real down')} of ${formatNameList([...new Set(unexplainedDowns.map(({ node }) => node))])}, ` +
-            `the last at ${formatToSecond(latest.time)}. Those are not replayed, so do not lower the tolerance before you know their cause.`,
+            `the last at ${formatZonedTime(latest.time)}. Those are not replayed, so do not lower the tolerance before you know their cause.`,
         ]),
     ...describeHistoryGaps(history),
   ]

@@ -4,6 +4,7 @@ import type { Colours } from '../command-context.ts'
 import { NO_COLOURS } from '../command-context.ts'
 import { wrapParagraph } from '../terminal/clip.ts'
 import { formatSteps, type TextFormat } from './advice.ts'
+import { describeOutageGaps } from './history-gaps.ts'
 import { describeOutageCause } from './outage-causes.ts'
 import { formatPhi, noteCrashProof } from './phi.ts'
 import { formatPaddedTable, formatTable } from './table.ts'
@@ -97,14 +98,15 @@ function describeWait({ verdict, toleratedSilence }: Explanation): string[] {
   return [`${condition}, it is marked down ${formatWait(toleratedSilence)}.`]
 }
 
-function formatEarlierOutages({ earlierOutages = [] }: Explanation): string[] {
-  if (earlierOutages.length === 0) return []
+function formatEarlierOutages({ earlierOutages = [], historyGaps }: Explanation): string[] {
+  const notes = describeOutageGaps(historyGaps)
+  if (earlierOutages.length + notes.length === 0) return []
   const rows = earlierOutages.map(({ from, to, cause }) => [
     formatDateTime(from),
     to === null ? 'end not seen' : `for ${formatElapsed(to - from)}`,
     describeOutageCause(cause),
   ])
-  return ['Earlier outages:', ...formatTable(rows), '']
+  return ['Earlier outages:', ...formatTable(rows), ...notes, '']
 }
 
 function formatEvidence(

@@ -16,7 +16,7 @@ const absentMember = v.looseObject({
   hostId,
   code: described(
     v.string(),
-    '`down`, `gossip-only`, `older`, `silent`, `restarted`, or `unasked` if the time ran out.',
+    '`down`, `gossip-only`, `older`, `silent`, `restarted`, `unasked` if the time ran out, or `unread` if it could not read all its files.',
   ),
   why: described(v.string(), 'The reason.'),
 })
@@ -50,24 +50,83 @@ const item = v.looseObject({
   ),
 })
 
-const listAgents = (time: string, description: string) =>
-  described(
-    v.array(v.looseObject({ name: nodeName, hostId, time: described(timestamp, time) })),
-    description,
-  )
+const longestMs = described(
+  v.nullable(v.number()),
+  'The longest stall or suspicion that was left out. Null for other kinds, which lose their oldest.',
+)
+
+/** An agent of 0.14.0 sends none of the optional fields. */
+const gapFields = {
+  complete: described(
+    v.optional(v.boolean()),
+    'False if `missing`, `late`, `holes`, `cut` or `omitted` says that entries may be absent.',
+  ),
+  omitted: described(count, 'How many items exceeded the 10,000 that are listed.'),
+  omittedKinds: described(
+    v.optional(
+      v.array(
+        v.looseObject({
+          event: described(v.string(), 'The kind of entry.'),
+          count: described(count, 'How many were left out.'),
+          longestMs,
+        }),
+      ),
+    ),
+    'Those items, by kind.',
+  ),
+  missing: described(v.array(absentMember), 'The members whose history was not read, or not all.'),
+  late: described(
+    v.array(
+      v.looseObject({
+        name: nodeName,
+        hostId,
+        time: described(timestamp, 'Since when it is complete.'),
+      }),
+    ),
+    'The agents whose history begins after `since`.',
+  ),
+  holes: described(
+    v.optional(
+      v.array(
+        v.looseObject({
+          name: nodeName,
+          hostId,
+          from: described(timestamp, 'The start of the hole, within the range.'),
+          to: described(timestamp, 'Its end.'),
+        }),
+      ),
+    ),
+    'The times of which an agent could not write its entries, or has corrupt ones.',
+  ),
+  cut: described(
+    v.array(
+      v.looseObject({
+        name: nodeName,
+        hostId,
+        time: described(timestamp, 'The time of the latest entry that was left out.'),
+        kinds: described(
+          v.optional(
+            v.array(
+              v.looseObject({
+                kind: described(v.string(), 'Its file in `history/`, such as `stalls`.'),
+                longestMs,
+              }),
+            ),
+          ),
+          'What was left out, if the agent says so.',
+        ),
+      }),
+    ),
+    'The agents that had more entries than their files or their share of the response hold.',
+  ),
+}
 
 const history = v.looseObject({
   since: described(timestamp, 'The start of the range.'),
   until: described(timestamp, 'Its end.'),
   agents: described(count, 'How many agents answered.'),
   items: described(v.array(item), "What happened, oldest first, on the responding agent's clock."),
-  omitted: described(count, 'How many items precede the 10,000 that are listed.'),
-  missing: described(v.array(absentMember), 'The members whose history was not read.'),
-  late: listAgents('Since when it is complete.', 'The agents whose history begins after `since`.'),
-  cut: listAgents(
-    'The time of the latest entry that was left out.',
-    'The agents that had more entries than their share of the response.',
-  ),
+  ...gapFields,
 })
 
 const measurement = v.looseObject({

@@ -400,6 +400,21 @@ const explanation = v.looseObject({
     ),
     "The last ten outages in this agent's [history](history.md) that `evidence` lacks, oldest first.",
   ),
+  historyGaps: described(
+    v.optional(
+      v.array(
+        v.looseObject({
+          reason: described(
+            v.string(),
+            '`unread` if the files could not be read in time, `lost` for a hole, or `cut` for a limit.',
+          ),
+          from: described(timestamp, 'Its start. That of 1970 if it has none.'),
+          to: described(timestamp, 'Its end.'),
+        }),
+      ),
+    ),
+    'The times of which `earlierOutages` may lack some.',
+  ),
   toleratedSilence: described(
     toleratedSilence,
     'Absent for the agent itself, and for a node that is neither up nor suspected.',

@@ -302,6 +302,7 @@ test('/v1/explain finds a node by name, host ID or address and returns the evide
         verdict: 'down',
         since: '2026-11-23T12:00:00.000Z',
         earlierOutages: [],
+        historyGaps: [],
         evidence: [
           {
             time: '2026-11-23T12:00:00.000Z',

@@ -1,6 +1,6 @@
 /** Tests `murmur history` and `murmur convergence` with real agents. */
 import { afterEach, expect, test } from '@jest/globals'
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
 import type { AgentCore } from '../../../src/agent/agent-interface.ts'
@@ -153,6 +153,25 @@ test('explain adds a stall at once, but no outage that its evidence shows', asyn
   const { recorder } = (n1 as unknown as Host).features.get(history).history as LocalHistory
   recorder.handleNodeEvent({ kind: 'node.stalled', millis: 5000 })
   expect((await explain('n1'))?.length).toBeGreaterThan(before)
+})
+
+test('an answer says that a file was not read, and the next one reads it again', async () => {
+  const n1 = await start('n1')
+  await until(async () => (await readHistory(n1)).items.length > 0)
+  await until(() => readdirSync(join(base, 'n1')).includes('history'))
+  const askBoth = async () => {
+    const { out } = await murmur(n1, 'explain', 'n1', '--json')
+    const { historyGaps } = v.parse(responseSchemas.explanation, JSON.parse(out))
+    return { historyGaps, ...(await readHistory(n1, '--since', new Date().toISOString())) }
+  }
+  const path = join(base, 'n1', 'history', 'stalls.old')
+  mkdirSync(path)
+  expect(await askBoth()).toMatchObject({
+    ...{ historyGaps: [{ reason: 'unread' }], complete: false },
+    ...{ missing: [{ name: 'n1', code: 'unread' }], late: [] },
+  })
+  rmdirSync(path)
+  expect(await askBoth()).toMatchObject({ historyGaps: [], complete: true })
 })
 
 test("it keeps ring changes and the codes of findings, but no setting's value or finding's text", async () => {

@@ -4,18 +4,19 @@ import * as fc from 'fast-check'
 import { appendFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Scope } from '../../../src/agent/system/scope.ts'
 import { utf8Length } from '../../../src/base/utf8.ts'
-import { HistoryFiles } from '../../../src/features/history/agent/history-files.ts'
-import { EPHEMERAL_CHARS, HistoryLog } from '../../../src/features/history/agent/history-log.ts'
+import { limitItems } from '../../../src/features/history/agent/answer-gaps.ts'
+import { MIN_FREE_BYTES, RESERVE_SHARE } from '../../../src/features/history/agent/history-files.ts'
+import { EPHEMERAL_CHARS, type LogFiles } from '../../../src/features/history/agent/history-log.ts'
 import {
   formatEntry,
   parseEntry,
   splitLines,
   TOPICS,
 } from '../../../src/features/history/core/entry.ts'
-import { fitToBudget } from '../../../src/features/history/core/excerpt.ts'
-import { VirtualTime } from '../../harness/virtual-time.ts'
+import { readGaps } from '../../../src/features/history/core/gaps.ts'
+import { cutLines } from '../../../src/features/history/core/segments.ts'
+import { createEntry, FaultyDisk, openLog as openRun, RESERVE_BYTES } from './faulty-disk.ts'
 
 const STARTED_AT = 1000
 const NOW = 9000
@@ -24,43 +25,26 @@ const EVERYTHING = { since: 0, until: Infinity, topics: TOPICS, subjects: [], me
 
 let base = ''
 let directory = ''
+let disk: FaultyDisk
 beforeEach(() => {
   base = mkdtempSync(join(tmpdir(), 'murmur-history-'))
   directory = join(base, 'history')
+  disk = new FaultyDisk(directory, SEGMENT_BYTES)
 })
 afterEach(() => rmSync(base, { recursive: true }))
 
-function createEntry(time: number, event: string, name = 'n1') {
-  return { time, event, hostId: `id-${name}`, name, detail: '', millis: 0, mentions: [] }
-}
+const openFiles = ({ hostId = 'self' } = {}) => disk.open(STARTED_AT, () => NOW, hostId)
 
-function openFiles({ hostId = 'self', reserveBytes = 0 } = {}): HistoryFiles {
-  const sizes = { reserveBytes, segmentBytes: SEGMENT_BYTES }
-  const times = { startedAt: STARTED_AT, wall: () => NOW }
-  return new HistoryFiles({ directory, hostId, ...times, ...sizes })
-}
-
-function openLog(files: Pick<HistoryFiles, 'append' | 'read'> | undefined) {
-  const time = new VirtualTime()
-  const after = time.after.bind(time)
-  const scope = new Scope({ now: () => time.now, after }, (error) => expect(error).toBeUndefined())
-  const describeGap = (until: number) => createEntry(until, 'history.gap')
-  const log = new HistoryLog({ scope, after, files, startedAt: STARTED_AT, describeGap })
-  /** Awaits a promise. Only the timers that are due within `millis` fire meanwhile. */
-  async function settle<T>(promise: Promise<T>, millis = 0): Promise<T> {
-    let isDone = false
-    const end = time.now + millis
-    const tracked = promise.finally(() => (isDone = true))
-    while (!(await time.until(() => isDone, end)));
-    return tracked
-  }
+function openLog(files: LogFiles | undefined) {
+  const run = openRun(files, STARTED_AT, () => NOW)
   async function read(millis = 0) {
-    const { text, ...rest } = await settle(log.read(EVERYTHING, Infinity, 2000), millis)
-    return { ...rest, entries: splitLines(text).flatMap((line) => parseEntry(line) ?? []) }
+    const excerpt = await run.read(EVERYTHING, Infinity, millis)
+    const entries = splitLines(excerpt.text).flatMap((line) => parseEntry(line) ?? [])
+    return { ...excerpt, entries, gaps: readGaps(excerpt) }
   }
   /** Lets the pending write start. A read then waits for it. */
-  const flush = (millis = 100) => time.until(() => false, time.now + millis).then(() => read())
-  return { log, time, read, flush, close: (millis = 0) => settle(scope.close(), millis) }
+  const flush = (millis = 100) => run.wait(millis).then(() => read())
+  return { ...run, read, flush }
 }
 
 test('entries outlast a crash, also after a torn or corrupt line, in private files', async () => {
@@ -126,47 +110,87 @@ test.each([
       log.add(topic, createEntry(2000 + i, 'flood'))
       if (i % 200 === 0) await flush()
     }
-    const { entries, begins } = await read()
+    const { entries, begins, gaps } = await read()
     expect(entries.filter(({ name }) => name === 'n2')).toHaveLength(1)
     // A flood about one member may fill two topics.
     expect(entries.map(formatEntry).join('').length).toBeLessThan(
       2 * (hasDisk ? 2 * SEGMENT_BYTES : EPHEMERAL_CHARS),
     )
-    expect(entries.filter(({ time }) => time >= begins)).toHaveLength(5000 - begins + 1)
+    const from = Math.max(begins, ...gaps.map(({ to }) => to + 1))
+    expect(entries.filter(({ time }) => time >= from)).toHaveLength(5000 - from + 1)
   },
 )
 
-test('a nearly full disk is left alone, and the entries stay in memory', async () => {
-  const { log, flush } = openLog(openFiles({ reserveBytes: Number.MAX_SAFE_INTEGER }))
+test.each([true, false])(
+  'a long stall outlasts a flood of short ones (disk: %s)',
+  async (hasDisk) => {
+    const { log, flush, read } = openLog(hasDisk ? openFiles() : undefined)
+    for (let i = 1; i <= 3000; i++) {
+      log.add('stalls', createEntry(2000 + i, 'node.stalled', 'n1', i === 400 ? 9000 : 300))
+      if (i % 50 === 0) await flush()
+    }
+    const { entries, gaps } = await read()
+    expect(entries.filter(({ millis }) => millis === 9000)).toHaveLength(1)
+    expect(gaps).toMatchObject([{ reason: 'cut', topic: 'stalls', longestMs: 300 }])
+  },
+)
+
+test('a nearly full disk gives a part of its reserve, which is renewed once there is space', async () => {
+  const files = openFiles()
+  const part = ' '.repeat((RESERVE_SHARE * RESERVE_BYTES) / 2)
+  for (const freeBytes of [RESERVE_BYTES / 2, RESERVE_BYTES / 4]) {
+    disk.freeBytes = freeBytes
+    await files.append('ring', part)
+    await files.append('ring', part)
+    await expect(files.append('ring', ' ')).rejects.toThrow(Error)
+    disk.freeBytes = 2 * RESERVE_BYTES
+    await files.append('ring', ' ')
+  }
+})
+
+test('the last bytes of a disk are left alone, and the entries stay in memory', async () => {
+  disk.freeBytes = MIN_FREE_BYTES
+  const { log, flush } = openLog(openFiles())
   log.add('members', createEntry(2000, 'member.down'))
   expect((await flush()).entries).toHaveLength(1)
   expect(readdirSync(base)).toEqual([])
 })
 
-test('once a failed disk works again, it gets the latest entries and a mark for the lost ones', async () => {
-  const files = openFiles()
-  let isBroken = true
-  const { log, flush } = openLog({
-    read: (topic) => files.read(topic),
-    append: (...args) => (isBroken ? Promise.reject(new Error('EIO')) : files.append(...args)),
-  })
-  for (let i = 1; i <= 4000; i++) log.add('stalls', createEntry(2000 + i, 'node.stalled'))
+test.each([
+  { count: 4000, holes: 1 },
+  { count: 10, holes: 0 },
+])('a disk that works again gets $count entries, with $holes hole', async ({ count, holes }) => {
+  const { log, flush } = openLog(openFiles())
+  log.add('ring', createEntry(2000, 'ring.changed'))
   await flush()
-  isBroken = false
+  disk.freeBytes = 0
+  for (let i = 1; i <= count; i++) log.add('ring', createEntry(2000 + i, 'ring.changed'))
+  await flush()
+  disk.freeBytes = Infinity
   await flush(60_000)
-  const [gap, next, ...rest] = (await openLog(openFiles()).read()).entries
-  expect(gap).toMatchObject({ event: 'history.gap', time: (next?.time ?? 0) - 1 })
-  expect(rest.at(-1)?.time).toBe(6000)
+  const { entries, gaps } = await openLog(openFiles()).read()
+  const next = entries.find(({ event, time }) => event === 'ring.changed' && time > 2000)
+  const hole = { reason: 'lost', from: 2001, to: (next?.time ?? 0) - 1 }
+  expect(gaps).toMatchObject(Array.from({ length: holes }, () => hole))
+  expect(entries.at(-1)?.time).toBe(2000 + count)
 })
 
 test('a hung disk holds one operation, and neither a reader nor the stop for long', async () => {
   let operations = 0
   const hang = () => new Promise<never>(() => operations++)
-  const { log, time, read, close } = openLog({ append: hang, read: hang })
+  const files = { append: hang, read: hang, readUnwrittenMark: hang, setUnwrittenMark: hang }
+  const { log, wait, read, close } = openLog(files)
   for (let i = 1; i <= 20; i++) {
     log.add('members', createEntry(2000 + i, 'member.down'))
-    await time.until(() => false, time.now + 100)
-    expect((await read(2000)).entries).toHaveLength(i)
+    await wait(100)
+    const { entries, gaps, begins, cutUntil } = await read(2000)
+    expect(entries).toHaveLength(i)
+    // 0.14.0 reads only the last two.
+    expect({ gaps, begins, cutUntil }).toMatchObject({
+      gaps: [{ reason: 'unread' }],
+      begins: 0,
+      cutUntil: NOW,
+    })
   }
   await close(500)
   expect(operations).toBe(1)
@@ -181,27 +205,46 @@ test.each([
   expect(await read()).toMatchObject({ clockSetAt })
 })
 
-test('an excerpt fits its budget, spares the small topics, and has all that follows its cut', async () => {
-  const counts = fc.array(fc.nat(60), { maxLength: TOPICS.length })
+test('an excerpt of 0.14.0 has gaps of which only the ends are known', () => {
+  const text = formatEntry(createEntry(5000, 'history.gap')).trimStart()
+  expect(readGaps({ text, cutUntil: 3000 })).toMatchObject([
+    { reason: 'lost', topic: null, from: 0, to: 5000 },
+    { reason: 'cut', topic: null, from: 0, to: 3000 },
+  ])
+})
+
+test('a limit is kept, spares the small topics, and drops nothing that outranks what it keeps', async () => {
+  const lengths = fc.array(fc.array(fc.nat(50), { maxLength: 60, size: 'max' }), { maxLength: 7 })
   await fc.assert(
-    fc.property(counts, fc.nat(8000), (sizes, budget) => {
-      const topics = sizes.map((length, topic) =>
-        Array.from({ length }, (_, i) => formatEntry(createEntry(i + 1, `${topic}`, 'né')).trim()),
-      )
-      const { text, cutUntil } = fitToBudget(topics, budget)
-      const kept = new Set(splitLines(text))
-      expect(utf8Length(text)).toBeLessThanOrEqual(budget)
-      for (const lines of topics) {
-        const isSmall = utf8Length(lines.join('\n')) + 1 < budget / topics.length
-        const needed = isSmall ? lines : lines.slice(cutUntil ?? 0)
-        expect(needed.filter((line) => !kept.has(line))).toEqual([])
+    fc.property(lengths, fc.nat(8000), (drawn, budget) => {
+      const topics = TOPICS.map((topic, k) => {
+        const entries = (drawn[k] ?? []).map((millis, i) => createEntry(i + 1, topic, 'né', millis))
+        return { topic, entries, lines: entries.map((entry) => formatEntry(entry).trim()) }
+      })
+      const { kept, gaps } = cutLines(topics, budget)
+      expect(utf8Length(kept.join('\n'))).toBeLessThanOrEqual(budget)
+      for (const { topic, entries, lines } of topics) {
+        const gap = gaps.find((it) => it.topic === topic)
+        const key = topic === 'stalls' || topic === 'suspicions' ? 'millis' : 'time'
+        const bound = (key === 'millis' ? gap?.longestMs : gap?.to) ?? -1
+        if (utf8Length(lines.join('\n')) + 1 < budget / topics.length) expect(gap).toBeUndefined()
+        for (const [i, entry] of entries.entries())
+          if (entry[key] !== bound) expect(kept.includes(lines[i] ?? '')).toBe(entry[key] > bound)
       }
     }),
     { seed: 1 },
   )
 })
 
-test('two floods share the budget of an excerpt', () => {
-  const floods = ['a', 'b'].map((line) => Array.from({ length: 100 }, () => line))
-  expect(splitLines(fitToBudget(floods, 8).text).sort()).toEqual(['a', 'a', 'b', 'b'])
+test('an answer loses its shortest stalls first, and two floods share what remains', () => {
+  const create = (event: string, lengths: number[]) => lengths.map((millis) => ({ event, millis }))
+  const downs = create('member.down', [1])
+  const all = [...downs, ...create('node.stalled', [9, 3, 8, 2]), ...create('up', [4, 3, 2, 1])]
+  expect(limitItems(all, 5)).toEqual({
+    items: [...downs, ...create('node.stalled', [9, 8]), ...create('up', [2, 1])],
+    omittedKinds: [
+      { event: 'node.stalled', count: 2, longestMs: 3 },
+      { event: 'up', count: 2, longestMs: null },
+    ],
+  })
 })

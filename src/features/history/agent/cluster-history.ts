@@ -7,13 +7,13 @@ import type { AgentSources } from '../../../agent/feature.ts'
 import { encodeToBytes } from '../../../base/wire/codec.ts'
 import type { Millis } from '../../../base/machine.ts'
 import { command, msg } from '../../../base/text/message.ts'
-import { compareNatural } from '../../../base/text/natural-order.ts'
 import { utf8Length } from '../../../base/utf8.ts'
 import type { HistoryResponse } from '../../../client/api/history-schemas.ts'
 import { findMatchingNodes } from '../../../gossip/member-status.ts'
 import type { MemberView } from '../../../gossip/view.ts'
 import { parseEntry, splitLines, TOPICS, type HistoryFilter } from '../core/entry.ts'
 import { mergeTimeline, type Observation, type TimelineItem } from '../core/timeline.ts'
+import { AnswerGaps, limitItems } from './answer-gaps.ts'
 import { listPeers, surveyMembers, type SurveyHost } from './member-survey.ts'
 import * as messages from './messages.ts'
 
@@ -85,16 +85,13 @@ export async function collectHistory(
       `Unknown node ${query.node}, and no history of that time names it.`,
       msg`List the nodes with ${command('status')} or GET /v1/status.`,
     )
-  const byName = (a: { name: string }, b: { name: string }) => compareNatural(a.name, b.name)
+  const listed = limitItems(items, MAX_ITEMS)
   return {
     since: formatIsoTime(since),
     until: formatIsoTime(until),
     agents: collector.agentCount,
-    items: items.slice(-MAX_ITEMS).map(toItemJson),
-    omitted: Math.max(0, items.length - MAX_ITEMS),
-    missing: [...absent, ...failed].sort(byName),
-    late: collector.late.sort(byName),
-    cut: collector.cut.sort(byName),
+    items: listed.items.map(toItemJson),
+    ...collector.gaps.toJson([...absent, ...failed], listed.omittedKinds),
   }
 }
 
@@ -132,13 +129,13 @@ export function estimateOffset(
 class HistoryCollector {
   /** Bounded by the budget. */
   readonly observations: Observation[] = []
-  readonly late: HistoryResponse['late'] = []
-  readonly cut: HistoryResponse['cut'] = []
+  readonly gaps: AnswerGaps
   agentCount = 0
   private readonly filter: HistoryFilter
 
   constructor(filter: HistoryFilter) {
     this.filter = filter
+    this.gaps = new AnswerGaps(filter)
   }
 
   add(
@@ -160,10 +157,7 @@ class HistoryCollector {
       if (time >= since && time <= until)
         this.observations.push({ ...entry, time, agent, isTimeUncertain: entry.time < certainFrom })
     }
-    if (begins - offset > since)
-      this.late.push({ name, hostId, time: formatIsoTime(begins - offset) })
-    if (cutUntil !== null && cutUntil - offset >= since)
-      this.cut.push({ name, hostId, time: formatIsoTime(cutUntil - offset) })
+    this.gaps.add({ name, hostId }, { text, begins, cutUntil }, offset)
   }
 }
 

@@ -8,9 +8,11 @@ import { getOrCompute } from '../../../base/collections/cache.ts'
 import type { Millis } from '../../../base/machine.ts'
 import { withTimeout, type ScheduleTimer } from '../../../base/timers.ts'
 import type { HostId } from '../../../gossip/identity.ts'
-import { formatEntry, matchesFilter, parseEntry, readTime, splitLines } from '../core/entry.ts'
+import { formatEntry, readTime } from '../core/entry.ts'
 import type { RecordedEntry, HistoryFilter, Topic } from '../core/entry.ts'
-import { fitToBudget, type HistoryExcerpt } from '../core/excerpt.ts'
+import { createExcerpt, type HistoryExcerpt } from '../core/excerpt.ts'
+import { createGap, HOLE_EVENT, joinGaps, type Gap } from '../core/gaps.ts'
+import { cutLines, TopicScan } from '../core/segments.ts'
 import type { HistoryFiles } from './history-files.ts'
 import { SerialQueue } from './serial-queue.ts'
 
@@ -25,29 +27,31 @@ const WRITE_RETRY_MS: Millis = 60_000
 const CLOSE_TIMEOUT_MS: Millis = 500
 /** Further requests are answered from memory. */
 const MAX_QUEUED_OPERATIONS = 8
-/** A scan lets other work run after this many lines, which take a few milliseconds. */
-const LINES_PER_STEP = 2000
 /** A node's further entries in one segment of `members` go to `flapping`. */
 const MAX_ENTRIES_PER_MEMBER = 64
+
+export type LogFiles = Pick<
+  HistoryFiles,
+  'append' | 'read' | 'readUnwrittenMark' | 'setUnwrittenMark'
+>
 
 interface HistoryLogDeps {
   readonly scope: Scope
   readonly after: ScheduleTimer
+  readonly wall: () => number
   /** Undefined if the agent has no disk. */
-  readonly files: Pick<HistoryFiles, 'append' | 'read'> | undefined
+  readonly files: LogFiles | undefined
   readonly startedAt: number
-  /** Returns the entry which says that entries up to a time were dropped before they were written. */
-  readonly describeGap: (until: number) => RecordedEntry
+  /** Returns an entry about this agent. */
+  readonly createEntry: (time: number, event: string, fields: { millis: Millis }) => RecordedEntry
 }
 
 interface Unwritten {
-  /** Oldest first, each with its line break. */
-  readonly lines: string[]
+  /** Oldest first. */
+  lines: string[]
   chars: number
-  /** Counts the lines that have left `lines`. */
-  removed: number
-  /** The time of the latest line that was dropped, until the files say so. */
-  droppedUntil: number
+  /** The lines that were dropped, until the files say so. */
+  dropped: Gap | undefined
 }
 
 export class HistoryLog {
@@ -57,6 +61,8 @@ export class HistoryLog {
   private readonly memberCounts = new Map<HostId, number>()
   private readonly operations = new SerialQueue()
   private readonly writeTimer: Timer
+  /** Whether the files say that entries wait for them. Undefined until they have been asked. */
+  private isMarked: boolean | undefined
   private isWriteQueued = false
   private isClosed = false
 
@@ -71,31 +77,46 @@ export class HistoryLog {
 
   add(given: Topic, entry: RecordedEntry): void {
     const topic = given === 'members' ? this.chooseMemberTopic(entry.hostId) : given
-    const queue = getOrCompute(this.unwritten, topic, createUnwritten)
-    const line = formatEntry(entry)
+    const queue = this.getQueue(topic)
+    const line = formatEntry(entry).trimStart()
     queue.lines.push(line)
-    queue.chars += line.length
-    const maxChars = this.deps.files === undefined ? EPHEMERAL_CHARS : UNWRITTEN_CHARS
-    if (queue.chars > maxChars) {
-      const dropped = removeOldest(queue, Math.ceil(queue.lines.length / 8))
-      queue.droppedUntil = readTime(dropped.at(-1)?.trimStart() ?? '')
+    queue.chars += line.length + 1
+    if (queue.chars > (this.deps.files === undefined ? EPHEMERAL_CHARS : UNWRITTEN_CHARS)) {
+      shrink(queue, topic)
       if (topic === 'members') this.memberCounts.clear()
     }
     if (this.deps.files !== undefined) this.writeTimer.start(WRITE_DELAY_MS)
   }
 
-  /** Never rejects. If the files cannot be read in time, the history begins with what is in memory. */
+  /** Never rejects. A topic whose files cannot be read in time has a gap, and what is in memory. */
   async read(filter: HistoryFilter, maxBytes: number, timeoutMs: Millis): Promise<HistoryExcerpt> {
-    const { files, after } = this.deps
+    const { files, after, startedAt } = this.deps
+    const topics = [...new Set(['runs', ...filter.topics] as const)]
+    const scans = new Map<Topic, TopicScan>()
     let isAbandoned = false
-    const isWanted = (): boolean => !isAbandoned && !this.isClosed
-    const scanFiles = () => this.scan(filter, maxBytes, files, isWanted).catch(() => undefined)
-    const excerpt =
-      this.operations.length < MAX_QUEUED_OPERATIONS
-        ? await withTimeout(this.operations.run(scanFiles), timeoutMs, after)
-        : undefined
+    const scanFiles = async (from: LogFiles): Promise<void> => {
+      await this.recoverHole(from)
+      for (const topic of topics) {
+        if (isAbandoned || this.isClosed) return
+        const stored = await from.read(topic).catch(() => undefined)
+        if (stored === undefined) continue
+        const scan = new TopicScan(topic, filter, stored.begins)
+        scan.addOld(stored.old)
+        scan.add(stored.current)
+        scans.set(topic, this.addUnwritten(scan))
+      }
+    }
+    if (files !== undefined && this.operations.length < MAX_QUEUED_OPERATIONS) {
+      const scanning = this.operations.run(() => scanFiles(files)).catch(() => undefined)
+      await withTimeout(scanning, timeoutMs, after)
+    }
     isAbandoned = true
-    return excerpt ?? this.scan(filter, maxBytes, undefined, () => true)
+    const all = topics.map((topic) => scans.get(topic) ?? this.scanMemory(topic, filter))
+    return { ...createExcerpt(all, filter, maxBytes, this.deps.wall()), startedAt }
+  }
+
+  private getQueue(topic: Topic): Unwritten {
+    return getOrCompute(this.unwritten, topic, () => ({ lines: [], chars: 0, dropped: undefined }))
   }
 
   private chooseMemberTopic(hostId: HostId): Topic {
@@ -104,6 +125,7 @@ export class HistoryLog {
     return count > MAX_ENTRIES_PER_MEMBER ? 'flapping' : 'members'
   }
 
+  /** A fault of the disk is not reported here, because other writes report it. */
   private async write(): Promise<void> {
     const { files } = this.deps
     if (files === undefined || this.isWriteQueued) return
@@ -111,87 +133,79 @@ export class HistoryLog {
     await this.operations
       .run(async () => {
         this.isWriteQueued = false
-        for (const [topic, queue] of this.unwritten)
-          if (queue.lines.length > 0 && !this.isClosed) await this.writeTopic(files, topic, queue)
+        await this.recoverHole(files)
+        let firstFailed: number | undefined
+        for (const [topic, queue] of this.unwritten) {
+          if (this.isClosed) return
+          if (queue.lines.length === 0) continue
+          await this.writeTopic(files, topic, queue).catch(() => {
+            const times = [queue.dropped?.from ?? Infinity, ...queue.lines.map(readTime)]
+            firstFailed = Math.min(firstFailed ?? Infinity, ...times)
+          })
+        }
+        const hasFailed = firstFailed !== undefined
+        if (hasFailed) this.writeTimer.restart(WRITE_RETRY_MS)
+        if (hasFailed !== this.isMarked) await files.setUnwrittenMark(firstFailed)
+        this.isMarked = hasFailed
       })
-      // Other writes report a faulty disk.
       .catch(() => this.writeTimer.restart(WRITE_RETRY_MS))
   }
 
-  private async writeTopic(files: Pick<HistoryFiles, 'append'>, topic: Topic, queue: Unwritten) {
-    const { droppedUntil, lines } = queue
-    const end = queue.removed + lines.length
-    const gap = droppedUntil > 0 ? formatEntry(this.deps.describeGap(droppedUntil)) : ''
-    const isNewSegment = await files.append(topic, gap + lines.join(''))
-    removeOldest(queue, Math.max(0, end - queue.removed))
-    if (queue.droppedUntil === droppedUntil) queue.droppedUntil = 0
+  private async writeTopic(files: LogFiles, topic: Topic, queue: Unwritten): Promise<void> {
+    const { dropped, lines } = queue
+    const written = new Set(lines)
+    const hole =
+      dropped === undefined ? '' : formatEntry(this.describeHole(dropped.from, dropped.to))
+    const isNewSegment = await files.append(topic, `${hole}\n${lines.join('\n')}`)
+    setLines(
+      queue,
+      queue.lines.filter((line) => !written.has(line)),
+    )
+    if (queue.dropped === dropped) queue.dropped = undefined
     if (isNewSegment && topic === 'members') this.memberCounts.clear()
   }
 
-  /** @param files undefined to scan only what is in memory */
-  private async scan(
-    filter: HistoryFilter,
-    maxBytes: number,
-    files: HistoryLogDeps['files'],
-    isWanted: () => boolean,
-  ): Promise<HistoryExcerpt> {
-    const { startedAt } = this.deps
-    const selected: string[][] = []
-    let begins = 0
-    let clockSetAt = 0
-    for (const topic of new Set(['runs', ...filter.topics] as const)) {
-      if (!isWanted()) break
-      const all = await this.listLines(topic, files)
-      if (topic === 'runs') clockSetAt = findLastClockStep(all.lines)
-      if (!filter.topics.includes(topic)) continue
-      begins = Math.max(begins, all.begins)
-      selected.push(await this.select(all.lines, filter))
-    }
-    return { ...fitToBudget(selected, maxBytes), begins, clockSetAt, startedAt }
+  /** What the previous run could not write has ended with it. */
+  private async recoverHole(files: LogFiles): Promise<void> {
+    if (this.isMarked !== undefined) return
+    const from = await files.readUnwrittenMark()
+    this.isMarked = from !== undefined
+    if (from !== undefined) this.add('runs', this.describeHole(from, this.deps.startedAt))
   }
 
-  private async listLines(topic: Topic, files: HistoryLogDeps['files']) {
-    const stored = await files?.read(topic)
-    const { lines, removed, droppedUntil } = this.unwritten.get(topic) ?? createUnwritten()
-    const recent = lines.map((line) => line.trimStart())
-    if (stored === undefined) {
-      const hasAll = removed === 0
-      const begins = hasAll ? this.deps.startedAt : readTime(recent[0] ?? '') || Infinity
-      return { lines: recent, begins }
-    }
-    const old = splitLines(stored.old)
-    // A segment before `old` may have been deleted.
-    const oldest = old.values().map(readTime).find(Number.isFinite) ?? 0
-    return {
-      lines: [...old, ...splitLines(stored.current), ...recent],
-      begins: Math.max(stored.begins, oldest, droppedUntil),
-    }
+  private describeHole(from: number, to: number): RecordedEntry {
+    const millis = Math.max(1, Math.abs(to - from))
+    return this.deps.createEntry(Math.max(from, to), HOLE_EVENT, { millis })
   }
 
-  private async select(lines: readonly string[], filter: HistoryFilter): Promise<string[]> {
-    // A write that failed halfway is repeated.
-    const selected = new Set<string>()
-    for (const [i, line] of lines.entries()) {
-      if (i % LINES_PER_STEP === LINES_PER_STEP - 1) await this.deps.scope.sleep(0)
-      if (matchesFilter(line, filter)) selected.add(line)
-    }
-    return [...selected]
+  private scanMemory(topic: Topic, filter: HistoryFilter): TopicScan {
+    const { files, startedAt } = this.deps
+    const scan = new TopicScan(topic, filter, files === undefined ? startedAt : 0)
+    if (files !== undefined) scan.gaps.push(createGap('unread', null, 0, Infinity))
+    return this.addUnwritten(scan)
+  }
+
+  private addUnwritten(scan: TopicScan): TopicScan {
+    const { lines, dropped } = this.getQueue(scan.topic)
+    scan.add({ text: lines.join('\n'), writtenAt: Infinity })
+    if (dropped === undefined) return scan
+    if (this.deps.files !== undefined) scan.gaps.push({ ...dropped, reason: 'lost' })
+    else if (dropped.longestMs !== null) scan.gaps.push(dropped)
+    else scan.begins = Math.max(scan.begins, dropped.to + 1)
+    return scan
   }
 }
 
-function createUnwritten(): Unwritten {
-  return { lines: [], chars: 0, removed: 0, droppedUntil: 0 }
+/** Drops about an eighth. The later half is spared, so that long old entries do not displace the present. */
+function shrink(queue: Unwritten, topic: Topic): void {
+  const earlier = queue.lines.slice(0, Math.ceil(queue.lines.length / 2))
+  const maxBytes = (3 / 4) * earlier.reduce((sum, { length }) => sum + length + 1, 0)
+  const { kept, gaps } = cutLines([{ topic, lines: earlier }], maxBytes)
+  setLines(queue, [...kept, ...queue.lines.slice(earlier.length)])
+  queue.dropped = gaps.reduce(joinGaps, queue.dropped)
 }
 
-function removeOldest(queue: Unwritten, count: number): string[] {
-  const lines = queue.lines.splice(0, count)
-  queue.removed += lines.length
-  for (const { length } of lines) queue.chars -= length
-  return lines
-}
-
-/** After a step back, entries from before the step have times up to its size ahead. */
-function findLastClockStep(lines: readonly string[]): number {
-  const step = parseEntry(lines.findLast((line) => line.includes(',"clock.stepped",')) ?? '')
-  return step === undefined ? 0 : step.time + Math.max(0, -step.millis)
+function setLines(queue: Unwritten, lines: string[]): void {
+  queue.lines = lines
+  queue.chars = lines.reduce((sum, { length }) => sum + length + 1, 0)
 }

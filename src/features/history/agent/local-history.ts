@@ -4,8 +4,9 @@ import type { Host } from '../../../agent/feature.ts'
 import { BoundedMap } from '../../../base/collections/bounded-map.ts'
 import type { Millis } from '../../../base/machine.ts'
 import type { HostId } from '../../../gossip/identity.ts'
-import type { PastOutage } from '../../../reports/past-outage.ts'
+import type { PastOutages } from '../../../reports/past-outage.ts'
 import { parseEntry, splitLines } from '../core/entry.ts'
+import { readGaps } from '../core/gaps.ts'
 import { findPastOutages } from '../core/outages.ts'
 import { HistoryFiles } from './history-files.ts'
 import { HistoryLog } from './history-log.ts'
@@ -21,7 +22,7 @@ const OUTAGES_TIMEOUT_MS: Millis = 500
 const OUTAGES_BUDGET_BYTES = 128 * 1024
 /** The dashboard asks about the same few nodes every second. */
 const MAX_CACHED_NODES = 16
-/** After this long, a result that a slow disk left incomplete is read again. */
+/** After this long, a result is read again, because the files may have been deleted or cut. */
 const CACHE_LIFETIME_MS: Millis = 60_000
 
 export class LocalHistory {
@@ -30,7 +31,7 @@ export class LocalHistory {
   private readonly log: HistoryLog
   private readonly outages = new BoundedMap<
     HostId,
-    { readonly readAt: Millis; readonly result: Promise<PastOutage[]> }
+    { readonly readAt: Millis; readonly result: Promise<PastOutages> }
   >(MAX_CACHED_NODES)
 
   constructor(host: Host) {
@@ -52,7 +53,8 @@ export class LocalHistory {
       files: ephemeral
         ? undefined
         : new HistoryFiles({ directory, hostId: node.self, startedAt, wall, reserveBytes }),
-      describeGap: (until) => this.recorder.createEntry(until, 'history.gap'),
+      wall,
+      createEntry: (...args) => this.recorder.createEntry(...args),
     })
   }
 
@@ -71,21 +73,25 @@ export class LocalHistory {
     return { ...excerpt, begins: Math.min(excerpt.begins, now), now }
   }
 
-  listPastOutages(hostId: HostId): Promise<PastOutage[]> {
+  listPastOutages(hostId: HostId): Promise<PastOutages> {
     const now = this.host.clock.now()
     const cached = this.outages.get(hostId)
     if (cached !== undefined && now - cached.readAt < CACHE_LIFETIME_MS) return cached.result
-    const result = this.readOutages(hostId)
+    const result = this.readOutages(hostId).then((past) => {
+      if (past.gaps.some(({ reason }) => reason === 'unread')) this.outages.delete(hostId)
+      return past
+    })
     this.outages.set(hostId, { readAt: now, result })
     return result
   }
 
-  private async readOutages(hostId: HostId): Promise<PastOutage[]> {
+  private async readOutages(hostId: HostId): Promise<PastOutages> {
     const { self } = this.host.node
     const topics =
       hostId === self ? (['stalls'] as const) : (['runs', 'members', 'flapping'] as const)
     const filter = { since: 0, until: Infinity, topics, subjects: [hostId, self], mentions: [] }
-    const { text } = await this.log.read(filter, OUTAGES_BUDGET_BYTES, OUTAGES_TIMEOUT_MS)
-    return findPastOutages(splitLines(text).flatMap((line) => parseEntry(line) ?? []))
+    const excerpt = await this.log.read(filter, OUTAGES_BUDGET_BYTES, OUTAGES_TIMEOUT_MS)
+    const entries = splitLines(excerpt.text).flatMap((line) => parseEntry(line) ?? [])
+    return { outages: findPastOutages(entries), gaps: readGaps(excerpt) }
   }
 }

@@ -25,6 +25,7 @@ const REASONS = {
   older: 'older version',
   unasked: 'not asked in time',
   restarted: 'restarted meanwhile',
+  unread: 'could not read its files',
 }
 
 export function describeAbsence(

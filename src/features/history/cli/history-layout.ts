@@ -1,9 +1,10 @@
 /** The output of `murmur history`: one line for each occurrence, and what was not read. */
 import { formatCount } from '../../../base/text/quantity.ts'
 import type { Colours } from '../../../cli/command-context.ts'
-import { describeHistoryGaps, formatToSecond } from '../../../cli/layout/history-gaps.ts'
+import { describeEmptyHistory, describeHistoryGaps } from '../../../cli/layout/history-gaps.ts'
 import { describeOutageCause } from '../../../cli/layout/outage-causes.ts'
 import { formatTable } from '../../../cli/layout/table.ts'
+import { formatRange } from '../../../cli/layout/time-labels.ts'
 import { formatDateTime, formatElapsed } from '../../../cli/layout/time.ts'
 import type { HistoryResponse } from '../../../client/api/history-schemas.ts'
 
@@ -44,8 +45,7 @@ const PHRASES = new Map<string, (detail: string, millis: number) => string>([
 
 export function formatHistory(history: HistoryResponse, colours: Colours): string[] {
   const { since, until, agents, items } = history
-  const zone = /[+-]\d{4}/.exec(new Date(until).toTimeString())?.[0] ?? ''
-  const range = `${formatToSecond(since)} to ${formatToSecond(until)} (UTC${zone})`
+  const range = formatRange(since, until)
   const [head = '', ...rows] = formatTable([
     ['Time', 'Agents', 'Last', 'Event'],
     ...items.map((item) => formatRow(item, colours)),
@@ -60,7 +60,7 @@ export function formatHistory(history: HistoryResponse, colours: Colours): strin
     ...describeHistoryGaps(history),
   ]
   return [
-    ...(rows.length === 0 ? ['Nothing was recorded.'] : [colours.dim(head), ...rows]),
+    ...(rows.length === 0 ? [describeEmptyHistory(history)] : [colours.dim(head), ...rows]),
     '',
     ...notes,
   ]

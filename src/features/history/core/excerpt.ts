@@ -1,13 +1,14 @@
 /** The part of one agent's history that a request selects, cut to a budget of bytes. */
-import { utf8Length } from '../../../base/utf8.ts'
-import { readTime } from './entry.ts'
+import { parseEntry, type HistoryFilter } from './entry.ts'
+import { formatGaps, joinGaps, type Gap } from './gaps.ts'
+import { cutLines, type TopicScan } from './segments.ts'
 
 export interface HistoryExcerpt {
-  /** The entries, each on a line. */
+  /** The gaps, if there are any, and then the entries, each on a line. */
   readonly text: string
   /** The history is complete only from this time on. */
   readonly begins: number
-  /** The time of the latest entry that exceeded the budget, if any did. */
+  /** For 0.14.0, which reads no gaps: the end of the last one that a limit or a failed read left. */
   readonly cutUntil: number | null
   /** The agent's clock was set at this time, so the times of earlier entries may be wrong. */
   readonly clockSetAt: number
@@ -15,32 +16,58 @@ export interface HistoryExcerpt {
   readonly startedAt: number
 }
 
-/**
- * Keeps the latest lines of each topic. The topics share the budget equally, and what one of them
- * does not need goes to the others.
- * @param topics the lines of each topic, oldest first
- */
-export function fitToBudget(
-  topics: readonly (readonly string[])[],
+/** Earlier holes are reported as one. */
+const MAX_HOLES = 8
+/** What one more gap can add to the text. */
+const MAX_GAP_BYTES = 80
+
+/** @param scans that of `runs`, whose gaps concern every topic, and those of the filter's topics */
+export function createExcerpt(
+  scans: readonly TopicScan[],
+  filter: HistoryFilter,
   maxBytes: number,
-): Pick<HistoryExcerpt, 'text' | 'cutUntil'> {
-  const measure = (line: string): number => utf8Length(line) + 1
-  const bySize = topics
-    .map((lines) => ({ lines, bytes: lines.reduce((sum, line) => sum + measure(line), 0) }))
-    .sort((a, b) => a.bytes - b.bytes)
-  let remaining = maxBytes
-  let cutUntil: number | null = null
-  const kept: string[] = []
-  for (const [i, { lines }] of bySize.entries()) {
-    const reserved = remaining - remaining / (bySize.length - i)
-    for (const line of lines.toReversed()) {
-      if (remaining - measure(line) < reserved) {
-        cutUntil = Math.max(cutUntil ?? 0, readTime(line))
-        break
-      }
-      remaining -= measure(line)
-      kept.push(line)
-    }
+  now: number,
+): Omit<HistoryExcerpt, 'startedAt'> {
+  const selected = scans.filter(({ topic }) => filter.topics.includes(topic))
+  const begins = Math.max(0, ...selected.map((scan) => scan.begins))
+  const known = scans
+    .flatMap(({ gaps }) => gaps)
+    .filter(({ topic }) => topic === null || filter.topics.includes(topic))
+    .map((gap) => {
+      // Nothing is absent from the future, but a clock may have been set back since.
+      const to = gap.to === Infinity ? Math.max(gap.from, Math.ceil(now)) : gap.to
+      return { ...gap, to }
+    })
+    .filter(
+      ({ reason, from, to }) => reason === 'unread' || (to >= filter.since && from <= filter.until),
+    )
+  const topics = selected.filter(({ lines }) => lines.length > 0)
+  const gapBytes = formatGaps(joinAlike(known)).length + topics.length * MAX_GAP_BYTES
+  const { kept, gaps: cuts } = cutLines(topics, maxBytes - gapBytes)
+  const gaps = joinAlike([...known, ...cuts])
+  const ends = gaps.filter(({ reason }) => reason !== 'lost').map(({ to }) => to)
+  return {
+    // 0.14.0 repeated a write that had failed halfway.
+    text: formatGaps(gaps) + [...new Set(kept)].join('\n'),
+    begins,
+    cutUntil: ends.length === 0 ? null : Math.max(...ends),
+    clockSetAt: findLastClockStep(scans),
   }
-  return { text: kept.reverse().join('\n'), cutUntil }
+}
+
+/** Bounds the gaps: one for the unread files, one for each topic that was cut, and a few holes. */
+function joinAlike(gaps: readonly Gap[]): Gap[] {
+  const holes = gaps.filter(({ reason }) => reason === 'lost').sort((a, b) => a.to - b.to)
+  const separate = new Set(holes.slice(1 - MAX_HOLES))
+  const alike = Map.groupBy(
+    gaps.filter((gap) => !separate.has(gap)),
+    ({ reason, topic }) => (reason === 'cut' ? topic : reason),
+  )
+  return [...alike.values().map((group) => group.reduce(joinGaps)), ...separate]
+}
+
+/** After a step back, entries from before the step have times up to its size ahead. */
+function findLastClockStep(scans: readonly TopicScan[]): number {
+  const step = parseEntry(scans.find(({ topic }) => topic === 'runs')?.lastClockStep ?? '')
+  return step === undefined ? 0 : step.time + Math.max(0, -step.millis)
 }

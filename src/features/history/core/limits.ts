@@ -1,0 +1,65 @@
+/**
+ * The rule of every limit of the history: the largest kind loses first, and it loses its shortest
+ * entries, or its oldest if they have no length. So a flood displaces only its like.
+ */
+import type { Millis } from '../../../base/machine.ts'
+
+export interface Kind<T> {
+  /** Oldest first. */
+  readonly entries: readonly T[]
+  /** Undefined if the entries have no length. */
+  readonly getLength: ((entry: T) => Millis) | undefined
+}
+
+/**
+ * The kinds share the budget equally, and what one of them does not need goes to the others.
+ * @returns each kind with its entries divided, in their order
+ */
+export function applyLimit<T, K extends Kind<T>>(
+  kinds: readonly (K & Kind<T>)[],
+  budget: number,
+  measure: (entry: T) => number,
+): { kind: K; kept: readonly T[]; dropped: readonly T[] }[] {
+  const bySize = kinds
+    .map((kind) => ({ kind, ...takeWithin(kind.entries, budget, measure) }))
+    .sort((a, b) => a.needed - b.needed)
+  let remaining = budget
+  return bySize.map(({ kind, needed }, i) => {
+    const { entries, getLength } = kind
+    const share = remaining / (bySize.length - i)
+    if (needed <= share) {
+      remaining -= needed
+      return { kind, kept: entries, dropped: [] }
+    }
+    if (getLength === undefined) {
+      const { count, size } = takeWithin(entries.toReversed(), share, measure)
+      const start = entries.length - count
+      remaining -= size
+      return { kind, kept: entries.slice(start), dropped: entries.slice(0, start) }
+    }
+    const ranked = entries
+      .map((entry, index) => ({ entry, index, length: getLength(entry) }))
+      .sort((a, b) => b.length - a.length || b.index - a.index)
+    const { count, size } = takeWithin(ranked, share, ({ entry }) => measure(entry))
+    const indexes = new Set(ranked.slice(0, count).map(({ index }) => index))
+    remaining -= size
+    return {
+      kind,
+      kept: entries.filter((_, index) => indexes.has(index)),
+      dropped: entries.filter((_, index) => !indexes.has(index)),
+    }
+  })
+}
+
+/** Counts the first entries that fit. `needed` is their size if all fit, and otherwise infinite. */
+function takeWithin<T>(entries: readonly T[], budget: number, measure: (entry: T) => number) {
+  let size = 0
+  let count = 0
+  for (const entry of entries) {
+    const next = size + measure(entry)
+    if (next > budget) return { count, size, needed: Infinity }
+    size = next
+    count++
+  }
+  return { count, size, needed: size }
+}
