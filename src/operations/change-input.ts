@@ -63,7 +63,7 @@ export function toRingChange(
         value: removeDurationUnit(change.name, change.value),
       }
     case 'upgrade':
-      return { kind: 'upgrade', features: change.features ?? MAX_FEATURE_LEVEL }
+      return { kind: 'upgrade', features: change.features ?? getSupportedLevel(state) }
   }
 }
 
@@ -152,4 +152,10 @@ function resolveReplacementNode(
   const replaced = findRingMember(record, replacedHostId)
   const steps = replaced ? addClusterFlags([createReplaceStep(record, replaced)], state.view) : []
   return refuse('node.unknown', `No live node matches ${reference}`, ...steps)
+}
+
+/** Returns the highest feature level of the agent that handles the request. */
+function getSupportedLevel({ view }: StateInRing): number {
+  const self = view.members.find(({ hostId }) => hostId === view.self)
+  return (self && findBuild(self))?.featureLevel ?? MAX_FEATURE_LEVEL
 }

@@ -8,7 +8,6 @@ import { runCli } from '../../src/cli/run.ts'
 import { getCommandPath } from '../../src/cli/token-guard.ts'
 import { Client } from '../../src/client/client.ts'
 import { MAX_REQUESTS_PER_NODE } from '../../src/cluster/change-request.ts'
-import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
 import { Node } from '../../src/node/node.ts'
 import { createVirtualAgentSources } from '../agent/virtual-agent.ts'
 import {
@@ -23,6 +22,7 @@ import {
 import { until } from '../harness/until.ts'
 import { FakeContext } from './fake-context.ts'
 import { runJson, ScriptedCluster } from './scripted-cluster.ts'
+import { NEXT_LEVEL, publishNextBuild } from '../cluster/feature-levels.ts'
 
 let cluster = new ScriptedCluster(new World({ seed: 1 }))
 afterEach(() => cluster.close())
@@ -69,7 +69,7 @@ const CASES: readonly Case[] = [
     world: {
       make: (options, now) =>
         new Node(
-          { ...options, features: MAX_FEATURE_LEVEL - (options.restoredRing?.record ? 0 : 1) },
+          { ...options, features: NEXT_LEVEL - (options.restoredRing?.record ? 0 : 1) },
           now,
         ),
     },
@@ -77,6 +77,8 @@ const CASES: readonly Case[] = [
       const { world } = cluster
       cluster.crash(...ALL_NODES)
       for (const host of world.hosts) world.start(host, world.seedsOf(host))
+      cluster.advance(1000)
+      for (const host of world.hosts) publishNextBuild(world, host)
       cluster.advance(15_000)
     },
   },

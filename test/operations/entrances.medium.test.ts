@@ -11,7 +11,7 @@ import type { OperatorRequest } from '../../src/operations/request.ts'
 import { networkTopologyStrategy } from '../../src/ring/replication.ts'
 import { AssembledCluster } from '../agent/assembled-cluster.ts'
 import { createClusterReport } from '../../src/agent/api/responses/ring-reports.ts'
-import { HAS_NEW_LEVEL, NEXT_LEVEL } from '../cluster/feature-levels.ts'
+import { NEXT_LEVEL } from '../cluster/feature-levels.ts'
 
 type Agent = ReturnType<AssembledCluster['agent']>
 
@@ -111,9 +111,9 @@ const CASES: readonly Case[] = [
   },
   {
     title: 'an upgrade beside an older agent',
-    request: UPGRADE,
+    request: { kind: 'upgrade' },
     change: () => UPGRADE,
-    ...(HAS_NEW_LEVEL && { line: 'config upgrade' }),
+    line: 'config upgrade',
   },
 ]
 
@@ -229,10 +229,10 @@ test('a command takes the override of the API', async () => {
 test('an older standby agent holds up an upgrade only while it runs, and can be forgotten twice', async () => {
   const cluster = await createCluster({ standby: true, ephemeral: false })
   const { sources } = cluster.agent('n1')
-  expect((await serveChange(UPGRADE, sources)).status).toBe(409)
+  expect((await serveChange({ kind: 'upgrade' }, sources)).status).toBe(409)
   cluster.world.crash(cluster.world.host('web'))
   await cluster.waitFor(() => cluster.member('web').liveness === 'down')
-  expect((await serveChange(UPGRADE, sources)).status).toBe(202)
+  expect((await serveChange({ kind: 'upgrade' }, sources)).status).toBe(202)
   const forget = (node: string) => serveChange({ kind: 'forget', node }, sources)
   expect(await forget('web')).toMatchObject({ status: 202, body: { nodes: [{ name: 'web' }] } })
   expect(await forget('web')).toMatchObject({ status: 202, body: { changed: false } })

@@ -29,7 +29,7 @@ import {
 import { nth, findEvents, getGossipView } from '../../gossip/simulated/cluster-helpers.ts'
 import { createVirtualAgentSources } from '../../agent/virtual-agent.ts'
 import { runChecksAt } from './advice/findings.ts'
-import { NEXT_LEVEL } from '../../cluster/feature-levels.ts'
+import { NEXT_LEVEL, publishNextBuild } from '../../cluster/feature-levels.ts'
 
 const SEED = 31
 
@@ -200,6 +200,7 @@ function upgradedCluster(): BootstrappedCluster {
     world.crash(host)
     world.start(host, world.seedsOf(host))
     world.run(5000)
+    publishNextBuild(world, host)
   }
   waitForRingRecord(world, hosts, ({ members }) =>
     members.every((member) => member.features === NEXT_LEVEL),
