@@ -303,8 +303,6 @@ func (c *Cluster) supervise(node *Node, cmd *exec.Cmd, exited chan struct{}) {
 	c.exitTimes[cmd.Process.Pid] = now()
 	c.mu.Unlock()
 	left, _ := os.ReadDir(cmd.Dir)
-	// The last release leaves an empty marker if its start is interrupted.
-	left = slices.DeleteFunc(left, func(file os.DirEntry) bool { return strings.HasPrefix(file.Name(), ".murmur-start-") })
 	// An ephemeral agent that uses a join token has to store its key, so it is exempt.
 	if node.ephemeral && !c.options.join && len(left) > 0 {
 		c.addViolation("an ephemeral agent writes no files", "%s wrote %s", node.name, left[0].Name())

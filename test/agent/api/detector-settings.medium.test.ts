@@ -1,6 +1,5 @@
 /** Tests what the commands and the log show of the detector's cluster-wide settings. */
-import { expect, jest, test } from '@jest/globals'
-import { ClientRequest } from 'node:http'
+import { expect, test } from '@jest/globals'
 import { silentLog } from '../../../src/agent/events/log.ts'
 import { runCli } from '../../../src/cli/run.ts'
 import type { Agent } from '../../../src/compose/agent.ts'
@@ -47,11 +46,7 @@ test('a value is listed only while it is set, and info has it beside the own one
 test('the command, the API and the library convert a unit, but not in a custom setting', async () => {
   const agent = await startRing({})
   const client = new Client({ agents: agent.api })
-  const send = jest.spyOn(ClientRequest.prototype, 'end')
   expect(await run(agent, 'config set phiAcceptablePause 25s --wait')).toMatchObject({ code: 0 })
-  // An agent of 0.13.0 takes only a bare number.
-  expect(send.mock.calls.join()).toContain('"value":"25000"')
-  send.mockRestore()
   const change = { kind: 'configure', name: 'autoReplaceAfter', value: '1.5 h' } as const
   expect(JSON.stringify(await client.preview(change))).toContain('5400')
   await client.change(change)

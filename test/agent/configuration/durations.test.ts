@@ -30,7 +30,7 @@ test('a number setting takes a unit of time exactly if it is a duration', () => 
   }
 })
 
-test('the planner refuses a unit, as that of 0.13.0 does, so a request must have none', () => {
+test('the planner refuses a unit, so a request must have none', () => {
   expect(validateClusterSetting('phiAcceptablePause', '25s')).toBeDefined()
   expect(removeDurationUnit('phiAcceptablePause', '25s')).toBe('25000')
   for (const name of ['app.pause', 'balanceKeyspace', 'phiThreshold'])

@@ -91,7 +91,7 @@ test.each([
 )
 
 test.each([
-  ['rejects the test, as an earlier release does', { error: 'refused' }],
+  ['rejects the test', { error: 'refused' }],
   ['takes 8 s over TCP', { tcpDelay: 8000 }],
   [
     'takes 25 s over TCP, while the failure detector expects slow acks',

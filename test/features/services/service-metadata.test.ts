@@ -75,7 +75,7 @@ test('released agents see a service in maintenance as draining', () => {
   expect(decodeServiceHealth(bytes)).toEqual(health)
 })
 
-test("the marks of the agent's own texts follow the bytes that 0.12.0 sends and reads", () => {
+test("the marks of the agent's own texts follow the bytes of an entry without marks", () => {
   const service = { id: 'web', state: 'failing', words: 'closed' } as const
   const check = { id: 'alive', status: 'critical', output: 'slow' } as const
   const unmarked = { unhealthy: [service], checks: [check, check] }

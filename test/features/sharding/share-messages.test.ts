@@ -28,9 +28,3 @@ test.each<[string, () => unknown]>([
   const error = Object.defineProperty(new Error('full'), 'code', { get })
   expect(transmit(error)).toEqual({ kind: 'failed', why: 'full' })
 })
-
-test('a reply with a code is one that 0.13.0 reads as a failure with a message', () => {
-  const coded = encodeShareReply({ kind: 'failed', why: 'full', code: 'room.full' })
-  expect(coded[0]).toBe(encodeShareReply({ kind: 'failed', why: 'full' })[0])
-  expect(new TextDecoder().decode(coded.subarray(1))).toBe('"room.full": full')
-})

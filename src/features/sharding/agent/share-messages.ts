@@ -68,10 +68,7 @@ export type ShareReply =
 const SHARD_LOST_MESSAGE = 'it lost the part meanwhile, and may have done what was asked.'
 
 const MAX_ERROR_CODE_CHARS = 64
-/**
- * On the wire, a code precedes the message as a JSON string, after a byte order mark. 0.13.0's
- * decoder drops that mark, and shows the rest as the message.
- */
+/** On the wire, a code precedes the message as a JSON string, after a byte order mark. */
 const CODED_MESSAGE = /^\uFEFF("(?:[^"\\]|\\.)*"): /
 
 /** Converts what the application's handler threw. */

@@ -54,7 +54,7 @@ afterEach(() => running.splice(0).forEach((each) => each.close()))
 
 /**
  * Creates the catch-up state of n1 and of its peer n2. Both peers report that n1 has missed writes,
- * but n3 rejects the RPC, like an older build.
+ * but n3 rejects the RPC.
  */
 async function createFixture({ record } = withKeyspace(ringWithoutKeyspace)) {
   const down = new Set<string>()
@@ -143,7 +143,7 @@ async function createFixture({ record } = withKeyspace(ringWithoutKeyspace)) {
   }
 }
 
-test('a node is up to date once no peer holds hints for it, including peers that are down or on older builds', async () => {
+test('a node is up to date once no peer holds hints for it, including peers that are down or reject the request', async () => {
   const { node, hints, publishedGenerations, down, awaitPoll } = await createFixture()
   hints.add(hostIdFor('n1'), Uint8Array.of(0x61, 0, 1))
   down.add(hostIdFor('n2'))

@@ -78,37 +78,34 @@ test("a write reads the replicas' latest timestamp, then writes with a later one
 })
 
 test.each([
-  { name: 'a replica runs an older release', supportsLatestTimestamp: false, earlierOutcomes: [] },
+  { name: 'it may not skip that read', canSkipRowRead: false, earlierOutcomes: [] },
   {
     name: 'a replica has accepted a timestamp far in the future',
-    supportsLatestTimestamp: true,
+    canSkipRowRead: true,
     earlierOutcomes: [timestampOutcome({ millis: 2 * NOON, counter: 0 })],
   },
-])(
-  "a write reads the row's own timestamp if $name",
-  ({ supportsLatestTimestamp, earlierOutcomes }) => {
-    const readStep = runSteps(
-      writeRowSteps(target, createTimestampSource(), supportsLatestTimestamp),
-      ...earlierOutcomes,
-    )
-    expect(readStep).toMatchObject({ command: { kind: 'read' }, isPreWrite: true })
-    const stored = createRow({ millis: 2 * NOON, counter: 0, hostId: other })
-    const found: RowOperationOutcome = {
-      kind: 'row',
-      value: stored.value,
-      repaired: [],
-      attempts: 1,
-      epoch: 1,
-    }
-    const entry = createRow({ millis: 2 * NOON, counter: 1, hostId: self })
-    const write = runSteps(
-      writeRowSteps(target, createTimestampSource(), supportsLatestTimestamp),
-      ...earlierOutcomes,
-      found,
-    )
-    expect(write).toMatchObject({ command: { kind: 'write', entry } })
-  },
-)
+])("a write reads the row's own timestamp if $name", ({ canSkipRowRead, earlierOutcomes }) => {
+  const readStep = runSteps(
+    writeRowSteps(target, createTimestampSource(), canSkipRowRead),
+    ...earlierOutcomes,
+  )
+  expect(readStep).toMatchObject({ command: { kind: 'read' }, isPreWrite: true })
+  const stored = createRow({ millis: 2 * NOON, counter: 0, hostId: other })
+  const found: RowOperationOutcome = {
+    kind: 'row',
+    value: stored.value,
+    repaired: [],
+    attempts: 1,
+    epoch: 1,
+  }
+  const entry = createRow({ millis: 2 * NOON, counter: 1, hostId: self })
+  const write = runSteps(
+    writeRowSteps(target, createTimestampSource(), canSkipRowRead),
+    ...earlierOutcomes,
+    found,
+  )
+  expect(write).toMatchObject({ command: { kind: 'write', entry } })
+})
 
 test('a write rejected by the write barrier gets a new timestamp only if no replica has it', () => {
   const late = { ...failed, late: NOON + 5 }

@@ -21,7 +21,7 @@ const folder = mkdtempSync(join(tmpdir(), 'murmur-code-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 
 interface StubOptions {
-  /** Whether the agents manage the keyring themselves. Older agents do not report it. */
+  /** Whether the agents manage the keyring themselves. */
   readonly ownKeys?: boolean
   readonly hasKeys?: boolean
   /** The encryption mode. */
