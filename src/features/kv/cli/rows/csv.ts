@@ -19,7 +19,55 @@ export function parseCsv(text: string, delimiter: string, lineEnds = ['\n']): st
   })
 }
 
-export function splitLines(text: string, lineEnds: readonly string[]): string[] {
+interface CsvRow {
+  /** The row's source text, without its line end. */
+  readonly written: string
+  readonly cells: readonly string[]
+  /** The source text after the first cell and its delimiter. */
+  readonly rest: string
+}
+
+/**
+ * Returns the rows that end in `text`, each with its source text, and the text after them.
+ * @param delimiter undefined if each line is one cell
+ */
+export function readCsvRows(
+  text: string,
+  delimiter: string | undefined,
+  lineEnds: string[],
+): { readonly rows: readonly CsvRow[]; readonly remainder: string } {
+  const complete = text.slice(0, Math.max(...lineEnds.map((end) => text.lastIndexOf(end))) + 1)
+  const lines = splitLines(complete, lineEnds)
+  if (delimiter === undefined) {
+    const rows = lines.map((line) => ({ written: line, cells: [line], rest: '' }))
+    return { rows, remainder: text.slice(complete.length) }
+  }
+  const lineEnd = new RegExp(lineEnds.join('|'), 'g')
+  let start = 0
+  let nextLine = 0
+  const rows = parseCsv(complete, delimiter, lineEnds).map((cells): CsvRow => {
+    let end = start + (lines[nextLine++]?.length ?? 0)
+    // Only a quoted cell can continue on further lines.
+    const breaks = text.slice(start, end).includes('"') ? cells.join('').match(lineEnd) : null
+    for (let left = breaks?.length ?? 0; left > 0; left--)
+      end += 1 + (lines[nextLine++]?.length ?? 0)
+    const written = text.slice(start, end)
+    start = end + 1
+    const rest = sliceAfterKey(written, cells, delimiter)
+    return { written, cells: restoreQuotes(written, cells, delimiter), rest }
+  })
+  return { rows, remainder: text.slice(start) }
+}
+
+function sliceAfterKey(text: string, [key = '']: readonly string[], delimiter: string): string {
+  // A quoted key is longer than its cell, but has the same number of delimiters.
+  let at = -1
+  for (let count = key.split(delimiter).length; count > 0; count--)
+    if ((at = text.indexOf(delimiter, at + 1)) < 0) return ''
+  return text.slice(at + 1)
+}
+
+function splitLines(text: string, lineEnds: readonly string[]): string[] {
   const lines = text.split(new RegExp(lineEnds.join('|')))
   return lines.at(-1) === '' ? lines.slice(0, -1) : lines
 }
@@ -28,7 +76,7 @@ export function splitLines(text: string, lineEnds: readonly string[]): string[] 
  * Returns the cells of a record, and those that their quotes do not enclose as they are written. The
  * library halves the doubled quotes of such a cell too.
  */
-export function restoreQuotes(record: string, cells: string[], delimiter: string): string[] {
+function restoreQuotes(record: string, cells: string[], delimiter: string): string[] {
   if (!record.includes('""')) return cells
   const parts = record.split(delimiter)
   let end = 0

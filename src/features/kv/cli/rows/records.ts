@@ -1,5 +1,5 @@
 /** Splits the text of an import file into records, each with its line number and its source text. */
-import { maskInnerQuotes, parseCsv, quoteCell, restoreQuotes, splitLines } from './csv.ts'
+import { maskInnerQuotes, quoteCell, readCsvRows } from './csv.ts'
 import { EMPTY_MASK, maskEscapes, unmaskEscapes } from './escapes.ts'
 import { InputRefusal } from './refusal.ts'
 import { MAX_LINE_LENGTH } from './source.ts'
@@ -58,56 +58,38 @@ export async function* readRecords(
 /** Returns the records that end in `text`, and the text after them. */
 export function splitRecords(
   text: string,
-  { delimiter, hasEscapes, isValueRest }: Dialect,
+  dialect: Dialect,
   firstLine = 1,
 ): { readonly records: readonly FileRecord[]; readonly remainder: string } {
-  const isMasked = hasEscapes && delimiter !== undefined
+  const { delimiter, hasEscapes } = dialect
   // MySQL does not escape a CR within a value.
-  const lineEnds = isMasked ? ['\n'] : ['\n', '\r']
-  const linePattern = isMasked ? /\n/g : /[\n\r]/g
-  let source = isMasked ? maskEscapes(text, delimiter) : text
-  if (isValueRest && delimiter !== undefined)
-    source = maskInnerQuotes(source, delimiter, EMPTY_MASK)
-  const hasMasks = delimiter !== undefined && source.includes('\0')
-  const unmask = (each: string): string => (hasMasks ? unmaskEscapes(each, delimiter) : each)
-  const complete = source.slice(0, Math.max(...lineEnds.map((end) => source.lastIndexOf(end))) + 1)
-  const table =
-    delimiter === undefined
-      ? splitLines(complete, lineEnds).map((key) => [key])
-      : parseCsv(complete, delimiter, lineEnds)
-  const lines = splitLines(complete, lineEnds)
-  let start = 0
-  let nextLine = 0
-  let line = firstLine
-  const records = table.map((cells): FileRecord => {
-    let end = start + (lines[nextLine++]?.length ?? 0)
-    // Only a quoted cell can continue on further lines.
-    const breaks = source.slice(start, end).includes('"') ? cells.join('').match(linePattern) : null
-    for (let left = breaks?.length ?? 0; left > 0; left--)
-      end += 1 + (lines[nextLine++]?.length ?? 0)
-    const written = source.slice(start, end)
-    const exact = delimiter === undefined ? cells : restoreQuotes(written, cells, delimiter)
+  const lineEnds = hasEscapes && delimiter !== undefined ? ['\n'] : ['\n', '\r']
+  const { masked, unmask } = maskNonCsv(text, dialect)
+  const { rows, remainder } = readCsvRows(masked, delimiter, lineEnds)
+  let nextLine = firstLine
+  const records = rows.map(({ written, cells, rest }): FileRecord => {
     const original = unmask(written)
-    const record = {
-      line,
-      lineCount: original.includes('\n') ? original.split('\n').length : 1,
-      text: original,
-      cells: hasMasks ? exact.map(unmask) : exact,
-      rest: delimiter === undefined ? '' : unmask(sliceAfterKey(written, cells, delimiter)),
-    }
-    start = end + 1
-    line += record.lineCount
-    return record
+    const line = nextLine
+    const lineCount = original.includes('\n') ? original.split('\n').length : 1
+    nextLine += lineCount
+    return { line, lineCount, text: original, cells: cells.map(unmask), rest: unmask(rest) }
   })
-  return { records, remainder: unmask(source.slice(start)) }
+  return { records, remainder: unmask(remainder) }
 }
 
-function sliceAfterKey(text: string, [key = '']: readonly string[], delimiter: string): string {
-  // A quoted key is longer than its cell, but has the same number of delimiters.
-  let at = -1
-  for (let count = key.split(delimiter).length; count > 0; count--)
-    if ((at = text.indexOf(delimiter, at + 1)) < 0) return ''
-  return text.slice(at + 1)
+/**
+ * Hides what the CSV library would misread: backslash escapes outside quotes, and quotes within a value
+ * such as JSON. `unmask` restores any part of the result.
+ */
+function maskNonCsv(
+  text: string,
+  { delimiter, hasEscapes, isValueRest }: Dialect,
+): { readonly masked: string; readonly unmask: (part: string) => string } {
+  if (delimiter === undefined) return { masked: text, unmask: (part) => part }
+  let masked = hasEscapes ? maskEscapes(text, delimiter) : text
+  if (isValueRest) masked = maskInnerQuotes(masked, delimiter, EMPTY_MASK)
+  const hasMasks = masked.includes('\0')
+  return { masked, unmask: (part) => (hasMasks ? unmaskEscapes(part, delimiter) : part) }
 }
 
 /**
