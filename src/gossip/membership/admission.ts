@@ -87,46 +87,65 @@ export class Admission {
   }
 
   /**
-   * Handles a member's full identity and state.
-   * @param firstHand whether the member itself sent the message
+   * Handles a member's full identity and state. The order is the protocol: a ban outranks any
+   * generation, a newer generation outranks any state, and only then are states compared.
+   * @param isFirstHand whether the member itself sent the message
    */
   handleIntroduction(introduction: MemberIntroduction, isFirstHand: boolean, now: Millis): void {
-    const { identity, state, incarnation } = introduction
+    const { identity, state } = introduction
     const index = this.members.indexOfIdentity(identity)
+    // Claims about this node are refuted in `local-member.ts`.
     if (index === SELF) return
     if (index === NO_MEMBER) return this.handleNewInstance(introduction, isFirstHand, now)
-    const current = this.members.identity(index)
+    // A ban covers every generation of the host, and nothing lifts it.
     if (isBanned(state)) return this.handleBan(index, introduction, state, now)
     if (isBanned(this.members.state(index))) return
+    // That a peer has forgotten the member is no evidence against one that is present here.
     if (isForgotten(introduction) && this.members.isPresent(index)) return
+    const current = this.members.identity(index)
     const isOlder = isOlderGeneration(identity, current, this.deps.clocks.timeAt(now))
     // Anti-entropy skips retired tombstones, so only a rumor can update nodes that still have an
     // older generation.
     if (isOlder && this.members.isRetired(index))
       this.deps.rumors.spread(index, RUMOR_CONTENT.introduction)
+    // The state of an earlier run says nothing about the current one.
     if (isOlder) return
+    // The host has restarted, and its new run needs the same evidence as a new member.
     if (identity.generation !== current.generation)
       return this.handleNewInstance(introduction, isFirstHand, now)
+    this.handleKnownInstance(index, introduction, isFirstHand, now)
+  }
+
+  /** Handles an introduction of the generation that the table already has. */
+  private handleKnownInstance(
+    index: MemberIndex,
+    introduction: MemberIntroduction,
+    isFirstHand: boolean,
+    now: Millis,
+  ): void {
+    const { state, incarnation, age } = introduction
     if (!isFirstHand) this.deps.rumors.countDuplicate(index)
+    // The member's own message proves that it is alive. A baseline compares incarnations instead.
     if (isFirstHand && isPresent(state) && !this.settings.trustsRumors)
       return this.deps.detector.handleDirectMessage(index, incarnation, now)
+    // Only in a baseline: a death in a peer's table becomes a suspicion, as in memberlist.
     if (this.settings.periodicSync && !isFirstHand && (state === 'suspect' || state === 'down'))
       return this.deps.detector.suspectFromTable(index, incarnation, now)
+    // A member that calls itself down is stopping. The update at the end records that.
     if (isFirstHand && state === 'down' && this.members.isPresent(index)) {
       this.deps.transitions.logAnnouncedShutdown(index, now)
       this.deps.detector.handleAnnouncedShutdown(index)
     }
+    // A tombstone has an age, which an ordinary update would lose.
     if (state === 'left' && !isGone(this.members.state(index))) {
-      if (isForgotten(introduction)) return this.forget(index, now, now - introduction.age * 1000)
-      this.markGone(index, state, now, now - introduction.age * 1000)
-      return this.deps.rumors.spread(index, RUMOR_CONTENT.introduction) // Includes the tombstone's age.
+      if (isForgotten(introduction)) return this.forget(index, now, now - age * 1000)
+      this.markGone(index, state, now, now - age * 1000)
+      return this.deps.rumors.spread(index, RUMOR_CONTENT.introduction)
     }
     if (state === 'left' && this.members.isRetired(index))
-      return this.reconcileTombstoneAge(index, introduction.age, now)
-    this.handleMemberUpdate(
-      { kind: 'member-update', about: current.tag, state, incarnation, accusers: [] },
-      now,
-    )
+      return this.reconcileTombstoneAge(index, age, now)
+    const about = this.members.identity(index).tag
+    this.handleMemberUpdate({ kind: 'member-update', about, state, incarnation, accusers: [] }, now)
   }
 
   /** Handles a gossiped state of a member. Updates about unknown instances are ignored. */
