@@ -74,11 +74,13 @@ interface BeforeAndAfter<T> {
   readonly after: T
 }
 
+/** The source of a flow for which no replica is up. */
+const NO_SOURCE = 'nobody'
+/** The source of a refill, which compares several replicas. It fetches only the rows that differ, and counts as 0 bytes. */
+const REFILL_SOURCE = 'replicas'
+
 export interface StreamFlow {
-  /**
-   * The source node's name; `nobody` if no replica is up; `replicas` for a refill, which is
-   * compared with several. A refill fetches only the rows that differ, and counts as 0 bytes.
-   */
+  /** The source node's name, `NO_SOURCE` or `REFILL_SOURCE`. The API returns it, so it stays one string. */
   readonly from: string
   readonly to: string
   readonly share: number
@@ -102,31 +104,72 @@ interface KeyspacePlan {
  * @param down the members that cannot send
  */
 export function createChangePreview(
-  before: RingRecord,
+  current: RingRecord,
   first: RingRecord,
   loads: ReadonlyMap<HostId, MemberLoad>,
   later: readonly PredictedStep[] = [],
   down: ReadonlySet<HostId> = new Set(),
 ): ChangePreview {
-  const steps = [{ before, after: first }, ...later]
-  const { before: beforeLast, after } = at(steps, later.length)
-  const newMoves = listNewMoves(beforeLast, after)
-  const ring = applyMovesToRing(after, newMoves)
-  const nodes = buildNodePlans(
-    getPlacement(getTokenRing(before), simpleStrategy(1)),
-    getPlacement(ring, simpleStrategy(1)),
-  )
-  const ownedBefore = getBalancedOwnership(
-    getTokenRing(before),
-    listBalancedReplications(before),
-    findBalanceKeyspace(before)?.name,
-  )
-  const keyspaces = after.keyspaces.map((keyspace) => {
-    return { ...keyspace, replication: getFinalReplication(keyspace, newMoves) }
+  const steps = [{ before: current, after: first }, ...later]
+  const countCommits = ({ before, after }: PredictedStep): number =>
+    listNewMoves(before, after).length > 0 ? 3 : 1
+  return {
+    epoch: first.epoch,
+    commits: steps.reduce((sum, step) => sum + countCommits(step), 0),
+    ...previewOwnership(current, at(steps, later.length)),
+    ...previewStreams(steps, loads, down),
+  }
+}
+
+/** Compares each node's ownership now with that once the movements of the last step have completed. */
+function previewOwnership(
+  current: RingRecord,
+  lastStep: PredictedStep,
+): Pick<ChangePreview, 'nodes' | 'ownershipBasis'> {
+  const finalRecord = lastStep.after
+  const lastMoves = listNewMoves(lastStep.before, finalRecord)
+  const finalRing = applyMovesToRing(finalRecord, lastMoves)
+  const keyspaces = finalRecord.keyspaces.map((keyspace) => {
+    return { ...keyspace, replication: getFinalReplication(keyspace, lastMoves) }
   })
-  const replications = listBalancedReplications({ ...after, keyspaces })
-  const ownedAfter = getBalancedOwnership(ring, replications, findBalanceKeyspace(after)?.name)
-  const fairShares = getBalancedFairShares(applyNewWeight(ring, newMoves), replications)
+  const finalReplications = listBalancedReplications({ ...finalRecord, keyspaces })
+  const currentOwnership = getBalancedOwnership(
+    getTokenRing(current),
+    listBalancedReplications(current),
+    findBalanceKeyspace(current)?.name,
+  )
+  const finalOwnership = getBalancedOwnership(
+    finalRing,
+    finalReplications,
+    findBalanceKeyspace(finalRecord)?.name,
+  )
+  const fairShares = getBalancedFairShares(applyNewWeight(finalRing, lastMoves), finalReplications)
+  const nodePlans = buildNodePlans(
+    getPlacement(getTokenRing(current), simpleStrategy(1)),
+    getPlacement(finalRing, simpleStrategy(1)),
+  )
+  return {
+    nodes: nodePlans.map((plan) => ({
+      name: getNodeName(finalRecord, plan.member.id),
+      hostId: plan.member.id,
+      before: plan.before?.primary ?? null,
+      after: plan.after?.primary ?? null,
+      ownership: {
+        before: currentOwnership.shares.get(plan.member.id) ?? null,
+        after: finalOwnership.shares.get(plan.member.id) ?? null,
+      },
+      fairShare: fairShares.get(plan.member.id) ?? null,
+    })),
+    ownershipBasis: { before: currentOwnership.basis, after: finalOwnership.basis },
+  }
+}
+
+/** Adds up the data that all steps stream. */
+function previewStreams(
+  steps: readonly PredictedStep[],
+  loads: ReadonlyMap<HostId, MemberLoad>,
+  down: ReadonlySet<HostId>,
+): Pick<ChangePreview, 'copies' | 'bytes' | 'interDcBytes'> {
   // Only joins and leaves take several steps, so all steps have the same keyspaces.
   const plansByStep = steps.map((step) => planKeyspaces(step.before, step.after, down))
   const plans = at(plansByStep, 0).map((plan, i) => {
@@ -141,23 +184,6 @@ export function createChangePreview(
     return isComplete && guessed.has(plan.keyspace) ? { ...stream, guessed: true as const } : stream
   })
   return {
-    epoch: first.epoch,
-    commits: steps.reduce(
-      (sum, step) => sum + (listNewMoves(step.before, step.after).length > 0 ? 3 : 1),
-      0,
-    ),
-    nodes: nodes.map(({ member, before: old, after: next }) => ({
-      name: getNodeName(after, member.id),
-      hostId: member.id,
-      before: old?.primary ?? null,
-      after: next?.primary ?? null,
-      ownership: {
-        before: ownedBefore.shares.get(member.id) ?? null,
-        after: ownedAfter.shares.get(member.id) ?? null,
-      },
-      fairShare: fairShares.get(member.id) ?? null,
-    })),
-    ownershipBasis: { before: ownedBefore.basis, after: ownedAfter.basis },
     copies: streams,
     bytes: sizes && sumBytes(plans, sizes, () => true),
     interDcBytes: sizes && sumBytes(plans, sizes, crossesDatacenters),
@@ -300,7 +326,7 @@ function applyNewWeight(ring: Ring, moves: readonly Move[]): Ring {
 }
 
 function toNamedFlow({ from, to, share }: Flow, getName: (hostId: HostId) => string): UnsizedFlow {
-  return { from: from === undefined ? 'nobody' : getName(from.id), to: getName(to.id), share }
+  return { from: from === undefined ? NO_SOURCE : getName(from.id), to: getName(to.id), share }
 }
 
 /**
@@ -316,5 +342,5 @@ function computeRefillFlows(
     for (const move of listNewMoves(before, after))
       for (const { target, share } of computeMoveRefills(after, move, keyspace))
         shares.set(target.id, (shares.get(target.id) ?? 0) + share)
-  return [...shares].map(([to, share]) => ({ from: 'replicas', to: getName(to), share }))
+  return [...shares].map(([to, share]) => ({ from: REFILL_SOURCE, to: getName(to), share }))
 }

@@ -24,9 +24,27 @@ import type { ReplicaResponse } from './request.ts'
 /** Tolerance for rounding errors when ring ownership fractions are summed. */
 const OWNERSHIP_EPSILON = 1e-9
 
+/** `MissedWrites`, with names that say what its times mean. The API's names for them are frozen. */
+interface MissedEntry extends Pick<MissedWrites, 'hostId' | 'keyspace' | 'epoch' | 'hinted'> {
+  readonly firstAbsenceStart: number
+  /** Undefined while the replica is up. */
+  readonly currentAbsenceStart: number | undefined
+  readonly endedAbsencesMs: number
+}
+
+function toEntry({ from, since, away, ...rest }: MissedWrites): MissedEntry {
+  const currentAbsenceStart = since > 0 ? since : undefined
+  return { ...rest, firstAbsenceStart: from, currentAbsenceStart, endedAbsencesMs: away }
+}
+
+function toMissedWrites(entry: MissedEntry): MissedWrites {
+  const { firstAbsenceStart, currentAbsenceStart = 0, endedAbsencesMs, ...rest } = entry
+  return { ...rest, from: firstAbsenceStart, away: endedAbsencesMs, since: currentAbsenceStart }
+}
+
 export class MissedWriteTracker {
   /** By replica and keyspace; bounded by the members and keyspaces in the ring record. */
-  private readonly entries = new Map<string, MissedWrites>()
+  private readonly entries = new Map<string, MissedEntry>()
   /** When each member that is down went down; bounded by the members. */
   private readonly downSince = new Map<HostId, number>()
   private record: RingRecord | undefined
@@ -36,11 +54,11 @@ export class MissedWriteTracker {
   private moveStartEpochs = new Map<string, number>()
 
   constructor(restored: readonly MissedWrites[]) {
-    for (const each of restored) this.entries.set(toEntryKey(each), each)
+    for (const each of restored) this.entries.set(toEntryKey(each), toEntry(each))
   }
 
   get all(): readonly MissedWrites[] {
-    return [...this.entries.values()]
+    return Array.from(this.entries.values(), toMissedWrites)
   }
 
   /**
@@ -49,9 +67,9 @@ export class MissedWriteTracker {
    */
   recordMissWhileDown(hostId: HostId, keyspace: string, now: number): boolean {
     const existing = this.entries.get(toEntryKey({ hostId, keyspace }))
-    const isStillDown = existing !== undefined && existing.since > 0
-    const since = isStillDown ? existing.since : Math.min(now, this.downSince.get(hostId) ?? now)
-    return this.recordMiss(hostId, keyspace, since, since)
+    const absenceStart =
+      existing?.currentAbsenceStart ?? Math.min(now, this.downSince.get(hostId) ?? now)
+    return this.recordMiss(hostId, keyspace, absenceStart, now)
   }
 
   /**
@@ -61,18 +79,28 @@ export class MissedWriteTracker {
    * @returns whether an entry changed
    */
   recordMissWhileUp(hostId: HostId, keyspace: string, now: number): boolean {
-    const since = this.entries.get(toEntryKey({ hostId, keyspace }))?.since ?? 0
-    return this.recordMiss(hostId, keyspace, since, now)
+    const existing = this.entries.get(toEntryKey({ hostId, keyspace }))
+    return this.recordMiss(hostId, keyspace, existing?.currentAbsenceStart, now)
   }
 
-  /** @param start the entry's `from` time, if the entry is new */
-  private recordMiss(hostId: HostId, keyspace: string, since: number, start: number): boolean {
+  private recordMiss(
+    hostId: HostId,
+    keyspace: string,
+    currentAbsenceStart: number | undefined,
+    now: number,
+  ): boolean {
     const key = toEntryKey({ hostId, keyspace })
     const epoch = this.record?.epoch ?? 0
     const existing = this.entries.get(key)
-    if (existing?.epoch === epoch && existing.since === since) return false
-    const { from = start, away = 0, hinted = existing === undefined } = existing ?? {}
-    this.entries.set(key, { hostId, keyspace, epoch, from, away, since, hinted })
+    if (existing?.epoch === epoch && existing.currentAbsenceStart === currentAbsenceStart)
+      return false
+    const {
+      firstAbsenceStart = currentAbsenceStart ?? now,
+      endedAbsencesMs = 0,
+      hinted = existing === undefined,
+    } = existing ?? {}
+    const times = { firstAbsenceStart, currentAbsenceStart, endedAbsencesMs }
+    this.entries.set(key, { hostId, keyspace, epoch, hinted, ...times })
     return true
   }
 
@@ -86,13 +114,14 @@ export class MissedWriteTracker {
    */
   onReplicaUp(hostId: HostId, now: number): boolean {
     this.downSince.delete(hostId)
-    if (this.entries.size === 0) return false
-    const ongoing = this.all.filter((each) => each.hostId === hostId && each.since > 0)
-    for (const each of ongoing) {
-      const downtime = Math.max(0, now - each.since)
-      this.entries.set(toEntryKey(each), { ...each, away: each.away + downtime, since: 0 })
+    let hasChanged = false
+    for (const [key, entry] of this.entries) {
+      if (entry.hostId !== hostId || entry.currentAbsenceStart === undefined) continue
+      const endedAbsencesMs = entry.endedAbsencesMs + Math.max(0, now - entry.currentAbsenceStart)
+      this.entries.set(key, { ...entry, endedAbsencesMs, currentAbsenceStart: undefined })
+      hasChanged = true
     }
-    return ongoing.length > 0
+    return hasChanged
   }
 
   /**
