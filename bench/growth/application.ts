@@ -6,16 +6,9 @@ import { errorMessage } from '../../src/base/text/error-details.ts'
 import { Client } from '../../src/client/client.ts'
 import { runAgent, type Agent } from '../../src/index.ts'
 import { until } from '../../test/harness/until.ts'
-import { API, type Application, type Call, type Sizes } from './suite.ts'
+import { API, type ApplicationRequest } from './application-requests.ts'
+import type { Application, Call } from './suite.ts'
 import { SUITES } from './suites.ts'
-
-export type ApplicationRequest =
-  | { readonly kind: 'start'; readonly settings: readonly Readonly<Record<string, unknown>>[] }
-  | { readonly kind: 'fill'; readonly suite: number; readonly sizes: Sizes }
-  | { readonly kind: 'prepare'; readonly suite: number; readonly name: string }
-  | { readonly kind: 'call'; readonly from: number; readonly count: number }
-  | { readonly kind: 'start profile' }
-  | { readonly kind: 'save profile'; readonly file: string }
 
 const profiler = new Session()
 const startAgent: Application['startAgent'] = (settings) => runAgent(settings)

@@ -2,7 +2,8 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Subject } from './subject.ts'
-import type { Case, Sizes } from './suite.ts'
+import type { Sizes } from './application-requests.ts'
+import type { Case } from './suite.ts'
 
 /** A sample has as many calls as take this much CPU time. */
 const SAMPLE_MS = 8

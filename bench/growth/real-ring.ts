@@ -3,7 +3,8 @@ import { at } from '../../src/base/assert.ts'
 import { until } from '../../test/harness/until.ts'
 import { listKeyspaces } from './contents.ts'
 import type { Subject } from './subject.ts'
-import { API, CONSUL, range, type Application } from './suite.ts'
+import { API } from './application-requests.ts'
+import { CONSUL, range, type Application } from './suite.ts'
 
 export const RING_SIZE = 3
 /** Below the limit of pending change requests. */

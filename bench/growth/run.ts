@@ -11,7 +11,8 @@ import { listGrowthRows } from '../publish/growth-table.ts'
 import { printRecord, type RecordOf } from '../publish/records.ts'
 import { measureCase, withProfile, type Cost } from './measure.ts'
 import { Subject } from './subject.ts'
-import type { Sizes, Suite } from './suite.ts'
+import type { Sizes } from './application-requests.ts'
+import type { Suite } from './suite.ts'
 import { SUITES } from './suites.ts'
 
 const RunOptions = v.object({

@@ -6,8 +6,7 @@ import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { assertDefined } from '../../src/base/assert.ts'
 import { readExactCpuMillis, takePeakMib } from '../proc.ts'
-import type { ApplicationRequest } from './application.ts'
-import { API } from './suite.ts'
+import { API, type ApplicationRequest } from './application-requests.ts'
 
 const DIST = join(import.meta.dirname, '../../dist')
 export const PROGRAMS = join(DIST, 'bench/growth')

@@ -5,14 +5,13 @@ import * as dns from 'dns-packet'
 import type { Client } from '../../src/client/client.ts'
 import type { Agent } from '../../src/compose/agent.ts'
 import { until } from '../../test/harness/until.ts'
+import { API, type Sizes } from './application-requests.ts'
 import type { Subject } from './subject.ts'
 
-export const API = '127.0.0.1:7001'
 export const CONSUL = '127.0.0.1:8500'
 export const DNS_PORT = 8600
 const IDLE_MS = 2000
 
-export type Sizes<Limit extends string = string> = Readonly<Record<Limit, number>>
 /** The lowest and the highest value from which the seed draws a size. */
 type Span = readonly [number, number]
 

@@ -2,6 +2,8 @@
 import { median } from '../statistics.ts'
 import type { Results } from './results.ts'
 
+export type Table = readonly (readonly string[])[]
+
 export const NOT_MEASURED = 'not measured'
 
 /** Rounds to two significant digits, or to an integer if that is more precise. */

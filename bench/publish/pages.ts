@@ -1,7 +1,8 @@
 /** Puts the tables into the pages. Each follows a comment such as `<!-- bench:idle -->`. */
 import { assertDefined } from '../../src/base/assert.ts'
 import type { Results } from './results.ts'
-import { TABLES, type Table } from './tables.ts'
+import type { Table } from './cells.ts'
+import { TABLES } from './tables.ts'
 
 export const PAGES = ['docs/benchmarks.md', 'bench/README.md', 'README.md']
 

@@ -1,8 +1,7 @@
 /** The tables of `bench/simulated.ts`. */
-import { formatCount, formatNumber } from './cells.ts'
+import { formatCount, formatNumber, type Table } from './cells.ts'
 import { HEAVY_LOSS_CASES, HEAVY_LOSS_PROTOCOLS, type RecordOf } from './records.ts'
 import type { Results } from './results.ts'
-import type { Table } from './tables.ts'
 
 const NOISE_TITLES: Readonly<Record<string, string>> = {
   pauses: 'Two hosts pause',

@@ -13,6 +13,7 @@ import {
   requestRate,
   ringStep,
   type Cell,
+  type Table,
 } from './cells.ts'
 import { fullRing } from './full-ring-table.ts'
 import { growth } from './growth-table.ts'
@@ -22,8 +23,6 @@ import type { RecordOf } from './records.ts'
 import type { Results, SavedPart } from './results.ts'
 import { heavyLoss, noise } from './simulated-tables.ts'
 import { tuning } from './tuning-table.ts'
-
-export type Table = readonly (readonly string[])[]
 
 /** Deliberate waits, from Cassandra's source. bench/README.md explains each. */
 const CASSANDRA_WAITS = {

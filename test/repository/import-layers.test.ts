@@ -11,6 +11,7 @@ import { findLayerViolations, collectImports, findDuplicateTypeNames } from './i
 /** Deliberate violations: the file, its import, and the rules that the import breaks. */
 const planted: readonly (readonly [file: string, line: string, rules: readonly string[]])[] = [
   ['src/base/up.ts', "import '../gossip/leaf.ts'", ['layer src/base']],
+  ['bench/gone.ts', "import './missing.ts'", ['every import resolves']],
   ['src/gossip/aside.ts', "import '../ring/leaf.ts'", ['layer src/gossip']],
   ['src/ring/aside.ts', "import '../gossip/leaf.ts'", ['layer src/ring']],
   ['src/cluster/up.ts', "import '../agent/leaf.ts'", ['layer src/cluster']],

@@ -247,7 +247,7 @@ const rules: readonly Rule[] = [
 /** Matches static imports and re-exports at the start of a line, and dynamic imports anywhere. */
 const IMPORTS = /^(?:import|export)\s(?:[^'"]*?\sfrom\s)?'([^'\n]+)'|\bimport\('([^'\n]+)'\)/gm
 
-/** Collects every import under src, simulations and examples. */
+/** Collects every import under src, simulations, examples and bench. */
 export function collectImports(root: string): Import[] {
   const manifest = v.parse(
     v.object({ name: v.string(), devDependencies: v.record(v.string(), v.string()) }),
@@ -276,7 +276,7 @@ export function collectImports(root: string): Import[] {
 }
 
 function listSourceFiles(root: string): string[] {
-  return ['src', 'simulations', 'examples']
+  return ['src', 'simulations', 'examples', 'bench']
     .flatMap((folder) =>
       readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' }).map((name) =>
         posix.join(folder, name.replaceAll('\\', '/')),
@@ -324,13 +324,13 @@ function findImportCycles(imports: readonly Import[]): string[][] {
 const EXPORTED_TYPE = /^export (?:abstract )?(?:interface|type|class|enum) (\w+)/gm
 
 /**
- * Finds type names exported by more than one file, which make searches ambiguous. Examples are
- * exempt, as are lessons, which reuse production names for simplified versions.
+ * Finds type names exported by more than one file, which make searches ambiguous. Examples and
+ * benchmarks are exempt, as are lessons, which reuse production names for simplified versions.
  */
 export function findDuplicateTypeNames(root: string): string[] {
   const files = new Map<string, string[]>()
   for (const path of listSourceFiles(root).filter(
-    (each) => !isWithin(each, ['examples', 'simulations/lessons']),
+    (each) => !isWithin(each, ['examples', 'bench', 'simulations/lessons']),
   ))
     for (const [, name = ''] of readFileSync(join(root, path), 'utf8').matchAll(EXPORTED_TYPE))
       files.set(name, [...(files.get(name) ?? []), path])
