@@ -46,6 +46,10 @@ export class StreamingTestCluster {
     return node
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
   async close(): Promise<void> {
     for (const node of this.nodes.values()) await node.close()
   }

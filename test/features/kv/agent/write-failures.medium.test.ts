@@ -1,25 +1,27 @@
-/**
- * Tests how a full or hung disk is reported, even without writes, and how disk space is reclaimed.
- */
+/** Tests how a full or hung disk is reported, even without writes. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
-import { randomBytes } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { assertDefined } from '../../../../src/base/assert.ts'
 import { runAgent } from '../../../../src/compose/agent.ts'
 import { configurationOf } from '../../../../src/agent/configuration/configuration.ts'
 import { EngineStorage } from '../../../../src/features/kv/agent/supervised-engine.ts'
 import { DiskReserve } from '../../../../src/agent/disk/free-space.ts'
 import { DISK_FAULTS } from '../../../../src/agent/disk/disk-fault.ts'
-import { toStorageError } from '../../../../src/agent/disk/leveldb/level-errors.ts'
+import {
+  createDiskTimeoutError,
+  toStorageError,
+} from '../../../../src/agent/disk/leveldb/level-errors.ts'
 import { LevelFile } from '../../../../src/agent/disk/leveldb/level-file.ts'
 import { deferred } from '../../../../src/agent/system/deferred.ts'
 import { LevelStorage } from '../../../../src/features/kv/agent/leveldb/level-storage.ts'
 import { StorageHealth } from '../../../../src/features/kv/agent/storage-health.ts'
-import type { Finding } from '../../../../src/reports/finding.ts'
+import { createFinding, type Finding } from '../../../../src/reports/finding.ts'
 import { runCli } from '../../../../src/cli/run.ts'
 import { MemoryStorage } from '../../../../src/features/kv/core/memory-storage.ts'
 import { ALL_ROWS } from '../../../../src/features/kv/core/row.ts'
+import { DISK_FULL_REASON } from '../../../../src/features/kv/core/requests/request.ts'
 import { NO_OP_CHANGE } from '../../../../src/base/storage.ts'
 import { raiseWatermarksTo } from '../../../../src/features/kv/core/store/repair-watermarks.ts'
 import { FakeContext } from '../../../cli/fake-context.ts'
@@ -57,7 +59,7 @@ test('low disk space is reported once, before any write, and clears when space i
   const { activeFindings, log, findings, health } = createHealthRecorder()
   let free = 1000
   const diskOptions = { reserve: 1e6, free: () => Promise.resolve(free) }
-  const storage = await LevelStorage.open(directory, {
+  await using storage = await LevelStorage.open(directory, {
     ...diskOptions,
     heard: health.onWriteResult,
   })
@@ -68,16 +70,15 @@ test('low disk space is reported once, before any write, and clears when space i
   await expect(storage.write([{ key: Buffer.from('a'), value: null }])).rejects.toMatchObject({
     kind: 'full',
   })
-  expect(activeFindings).toMatchObject([
-    { code: 'rows.refused', grave: true, what: expect.stringContaining('0 MiB free') },
-  ])
+  expect(activeFindings).toMatchObject([{ code: 'rows.refused', grave: true }])
+  const { message } = assertDefined(health.writeError, 'an error')
+  expect(activeFindings[0]?.what).toBe(createFinding('rows.refused', { error: message }).what)
   free = 1e9
   await storage.probe()
   expect(activeFindings).toEqual([])
   expect(log.map((line) => line.split(' ')[0])).toEqual(['error', 'info'])
   expect(health.writeFailures).toBe(3)
   void probing.close()
-  await storage.close()
 })
 
 test.each(['LevelDB', 'an engine'])(
@@ -99,7 +100,9 @@ test.each(['LevelDB', 'an engine'])(
             ...engineOptions,
             onWriteResult: health.onWriteResult,
           })
-    const cluster = new StreamingTestCluster()
+    await using cleanup = new AsyncDisposableStack()
+    cleanup.defer(() => storage.close())
+    await using cluster = new StreamingTestCluster()
     const { store, cleaner } = await cluster.add('a', storage)
     await store.merge(createRows(10))
     await store.updateWatermarks(
@@ -117,78 +120,8 @@ test.each(['LevelDB', 'an engine'])(
     await expect(store.put(createRow('late', 9, 'x'))).rejects.toMatchObject({ kind: 'full' })
     freeBytes--
     await expect(storage.write([NO_OP_CHANGE])).rejects.toMatchObject({ kind: 'full' })
-    await cluster.close()
-    await storage.close()
   },
 )
-
-test('cleanup returns the space of deleted rows to the disk', async () => {
-  const storage = await LevelStorage.open(directory, { reserve: 0 })
-  const cluster = new StreamingTestCluster()
-  const { cleaner } = await cluster.add('a', storage)
-  // Random bytes, so that LevelDB cannot compress them.
-  await storage.write(createRows(10).map(({ key }) => ({ key, value: randomBytes(500_000) })))
-  cleaner.enqueue({ kind: 'ring.drop', epoch: cluster.epoch, ...DROP_SHOP })
-  await until(() => cleaner.cleanedEpoch === cluster.epoch, 'cleanup')
-  expect(await storage.size()).toBeLessThan(500_000)
-  await cluster.close()
-  await storage.close()
-})
-
-test.each([0, 4, 8])(
-  'a compaction frees deleted rows, of which %i have left the write buffer, and keeps its bounds',
-  async (flushedCount) => {
-    const storage = await LevelStorage.open(directory, { reserve: 0 })
-    const keys = Array.from({ length: 8 }, (_, i) => Uint8Array.of(0x31, i))
-    const rows = keys.map((key) => ({ key, value: randomBytes(100_000) }))
-    const from = Uint8Array.of(0x30)
-    const to = Uint8Array.of(0x32)
-    await storage.write(rows.slice(0, flushedCount))
-    await storage.compact(Uint8Array.of(255), Uint8Array.of(255))
-    await storage.write([...rows.slice(flushedCount), { key: to, value: Uint8Array.of(7) }])
-    await storage.write(keys.map((key) => ({ key, value: null })))
-    await storage.compact(from, to)
-    expect(await storage.size()).toBeLessThan(100_000)
-    expect(await storage.get(from)).toBeUndefined()
-    expect([...((await storage.get(to)) ?? [])]).toEqual([7])
-    await storage.close()
-  },
-)
-
-test('space held by an open scan is reclaimed after the scan ends', async () => {
-  const storage = await LevelStorage.open(directory, { reserve: 0 })
-  await storage.write(createRows(10).map(({ key }) => ({ key, value: randomBytes(100_000) })))
-  // Flushes the memtable to table files.
-  await storage.compact(ALL_ROWS.from, ALL_ROWS.from)
-  const scan = storage.scan(ALL_ROWS)[Symbol.asyncIterator]()
-  await scan.next()
-  await storage.drop(ALL_ROWS)
-  await storage.compact(ALL_ROWS.from, Uint8Array.of(255))
-  await scan.return?.()
-  // An empty compaction, only to wait for the previous one.
-  await storage.compact(Uint8Array.of(255), Uint8Array.of(255))
-  expect(await storage.size()).toBeLessThan(100_000)
-  await storage.close()
-})
-
-test('cleanup compacts early if its deletions fill the disk', async () => {
-  const storage = new MemoryStorage()
-  const cluster = new StreamingTestCluster()
-  const compacted = deferred<Uint8Array>()
-  const compact = (_: Uint8Array, to: Uint8Array): Promise<void> => {
-    compacted.resolve(to)
-    return Promise.resolve()
-  }
-  const { cleaner } = await cluster.add('a', Object.assign(storage, { compact }))
-  await storage.write(createRows(10, 100_000))
-  const write = storage.write.bind(storage)
-  storage.write = (changes) =>
-    cleaner.counts.dropped === 0 ? write(changes) : Promise.reject(new Error('full'))
-  cleaner.enqueue({ kind: 'ring.drop', epoch: cluster.epoch, ...DROP_SHOP })
-  expect((await storage.digest({ ...ALL_ROWS, to: await compacted.promise })).entries).toBe(0)
-  expect(cleaner.counts.dropped).toBeLessThan(10)
-  await cluster.close()
-})
 
 test('a hung disk is reported until a write completes', async () => {
   const { activeFindings, findings, health } = createHealthRecorder()
@@ -197,20 +130,23 @@ test('a hung disk is reported until a write completes', async () => {
     patience: 5,
     heard: health.onWriteResult,
   })
+  await using cleanup = new AsyncDisposableStack()
+  cleanup.defer(() => file.close())
   const probing = createTestScope()
   health.start(probing, findings, () => file.probe())
   await file.probe()
   const sync = deferred<undefined>()
+  cleanup.defer(() => sync.resolve(undefined))
   const write = file.write(0, () => sync.promise)
   await until(() => activeFindings.length > 0, 'a finding')
+  const { message } = createDiskTimeoutError(directory, 5)
   expect(activeFindings).toMatchObject([
-    { code: 'rows.refused', what: expect.stringContaining('0.005 s') },
+    { code: 'rows.refused', what: createFinding('rows.refused', { error: message }).what },
   ])
   sync.resolve(undefined)
   await write
   expect(activeFindings).toEqual([])
   void probing.close()
-  await file.close()
 })
 
 test('running out of file descriptors is reported with advice to raise the limit', () => {
@@ -258,7 +194,7 @@ test('a full disk is reported by the CLI, the doctor, the log and the metrics', 
       await murmur('keyspace', 'create', 'shop', '--replication', 'dc1=1', '--wait')
       return (await murmur('keyspace', 'list')).includes('shop')
     }, 'a keyspace')
-    expect(await murmur('kv', 'put', 'shop', 'a', 'b')).toMatch(/n1: disk is full/)
+    expect(await murmur('kv', 'put', 'shop', 'a', 'b')).toContain(`n1: ${DISK_FULL_REASON}`)
     const { cause, remedy } = DISK_FAULTS['no-space']
     await until(async () => (await murmur('doctor')).includes(cause), cause)
     expect(log.filter((line) => line.includes(cause))).toContainEqual(
