@@ -70,7 +70,7 @@ export const OBSERVATION_KINDS = Object.keys(RULES).filter(
   (key): key is ObservationKind => key in RULES,
 )
 
-/** An observation that a node's host has observed, with its words. */
+/** A reason not to bootstrap, with its message and advice. */
 export interface BootstrapObservation {
   readonly kind: ObservationKind
   /** A clause without a full stop. */

@@ -166,7 +166,7 @@ export function describeSweepAnswer(
   ]
 }
 
-/** A sweep keeps no times of verdicts, so it gives the lengths of the runs that they count. */
+/** A longer run has more time for false alarms. So if the protocols ran for different times, this says so. */
 function describeUnequalRuns(measures: readonly string[], groups: readonly RunGroup[]): string[] {
   const isCounted = measures.some(
     (name) => getMeasure(name).mistakes !== undefined && isEverNonZero(name, groups),

@@ -1,4 +1,7 @@
-/** The operator of a life. Each action notes its cause, and fails the life if its wait does not end. */
+/**
+ * Operates the cluster in a long simulation. Each action records why it disturbs the cluster, and fails
+ * the run if it does not finish in time.
+ */
 import type { Address, Millis } from '../../../src/base/machine.ts'
 import type { Random } from '../../../src/base/random.ts'
 import type { RingChange } from '../../../src/cluster/change-request.ts'
@@ -13,7 +16,7 @@ const SEED_COUNT = 3
 
 export class LifeOperator {
   readonly cluster: LivingCluster
-  /** Both rounds of the routine give an episode the same stream, and so the same amount of work. */
+  /** The random numbers of the current episode. The run repeats its routine with the same ones, so that both rounds do equal work. */
   random: Random
   /** Runs the episodes that overlap the current one. An episode that lasts for hours calls it. */
   runOverlapping: () => Promise<void> = () => Promise.resolve()
@@ -35,10 +38,10 @@ export class LifeOperator {
     return this.random.pick(this.cluster.ring.members)
   }
 
-  /** The members that may stop, fail or leave: all but the resident. */
+  /** The members that may stop, fail or leave: all but the one that is observed for leaks. */
   get stoppable(): VirtualHost[] {
-    const { ring, resident } = this.cluster
-    return ring.members.filter((host) => host !== resident)
+    const { ring, observedAgent } = this.cluster
+    return ring.members.filter((host) => host !== observedAgent)
   }
 
   isInRing({ hostId }: VirtualHost): boolean {
@@ -119,7 +122,7 @@ export class LifeOperator {
     )
   }
 
-  /** Asks for a safe stop until it is approved, and so begins. Call it only if all other members are sound. */
+  /** Asks for a safe stop until it is approved, which begins it. Call it only if all other members are healthy. */
   async awaitStopApproval(host: VirtualHost, how?: 'drain' | 'leave'): Promise<void> {
     const { cluster } = this
     if (!(await awaitStopApproval(cluster.ring, host, cluster.bounds.stop, how)))

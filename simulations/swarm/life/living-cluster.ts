@@ -45,7 +45,7 @@ export class LivingCluster {
   largestRecordBytes = 0
   /** The number of locks that were held while members restarted, joined or left. */
   locksHeldThroughChanges = 0
-  private residentHost: VirtualHost | undefined
+  private observedHost: VirtualHost | undefined
   private isWatching = false
   private nextSampleAt: Millis = 0
   private sampleCount = 0
@@ -87,11 +87,11 @@ export class LivingCluster {
     return this.world.live.filter(({ isGossipOnly }) => !isGossipOnly)
   }
 
-  /** The agent that runs for the whole life, so that its leaks add up. It starts as a lock voter. */
-  get resident(): VirtualHost {
+  /** The agent that is never stopped, so that its leaks add up. It starts as a lock voter. */
+  get observedAgent(): VirtualHost {
     const [voter] = this.ring.checks.newest?.locks?.voters ?? []
-    this.residentHost ??= this.agents.find(({ hostId }) => hostId === voter)
-    return assertDefined(this.residentHost, 'a lock voter')
+    this.observedHost ??= this.agents.find(({ hostId }) => hostId === voter)
+    return assertDefined(this.observedHost, 'a lock voter')
   }
 
   /** Bootstraps the ring, and then starts to watch it. */
@@ -111,10 +111,10 @@ export class LivingCluster {
     if (!(await this.ring.waitFor(isDone, bound))) this.failWait(bound, what)
   }
 
-  /** Waits until the doctor of the resident reports a finding. */
+  /** Waits until the doctor of the observed agent reports a finding. */
   async expectFinding(code: string): Promise<void> {
     await this.expectWithin(this.bounds.settling, `the report of ${code}`, () =>
-      listHostFindings(this.resident).some((finding) => finding.code === code),
+      listHostFindings(this.observedAgent).some((finding) => finding.code === code),
     )
   }
 

@@ -58,7 +58,7 @@ export class LeakCheck {
       grown = new Map([...grown].filter(([name]) => again.has(name)))
     }
     if (grown.size > 0)
-      ring.checks.reportViolation('level', cluster.resident, [...grown.values()].join('; '))
+      ring.checks.reportViolation('level', cluster.observedAgent, [...grown.values()].join('; '))
   }
 
   /** @returns a description of each collection that is too large, by its name */
@@ -87,12 +87,12 @@ export class LeakCheck {
   }
 
   private measure(): StateSizes {
-    const { resident, world } = this.cluster
-    const { node } = resident
+    const { observedAgent, world } = this.cluster
+    const { node } = observedAgent
     const limits = listLimits(this.cluster)
     const members = new Set<unknown>(
       node
-        ?.view(world.readClock(resident))
+        ?.view(world.readClock(observedAgent))
         .members.flatMap(({ hostId, name, address }) => [
           hostId,
           name,
@@ -100,7 +100,7 @@ export class LeakCheck {
           node.table.indexOfHost(hostId),
         ]),
     )
-    return measureState(resident, {
+    return measureState(observedAgent, {
       closures: this.closures,
       isMember: (key) => members.has(key),
       isLimited: (name) => limits.has(name) && !limits.has(`${name}[]`),

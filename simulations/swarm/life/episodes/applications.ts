@@ -88,7 +88,7 @@ export async function reportLoads({ cluster, random }: LifeOperator): Promise<vo
 /** Jobs mark an agent with a tag of a new name each, and delete it when they end. */
 export async function churnTags(operator: LifeOperator): Promise<void> {
   const { cluster } = operator
-  const host = cluster.resident
+  const host = cluster.observedAgent
   const { agent } = host
   if (!(agent instanceof VirtualAgent)) return
   const publish = (key: string, value: Uint8Array | null): string | undefined =>

@@ -24,7 +24,7 @@ export async function churnLocks(operator: LifeOperator): Promise<void> {
   const { cluster } = operator
   for (let i = 0; i < LOCKS_PER_EPISODE; i++) {
     const name = `lock${operator.takeNumber()}`
-    const host = i % 2 === 0 ? cluster.resident : operator.pickMember()
+    const host = i % 2 === 0 ? cluster.observedAgent : operator.pickMember()
     await runAt(cluster, [host], 'a lock that nobody holds', async (agent, _, signal) => {
       const lock = await agent.lock(name, { ...NOTE, signal })
       await lock.release()
@@ -32,21 +32,21 @@ export async function churnLocks(operator: LifeOperator): Promise<void> {
   }
   for (let i = 0; i < ELECTIONS_PER_EPISODE; i++) {
     const name = `leader${operator.takeNumber()}`
-    await runAt(cluster, [cluster.resident], 'an election', (agent) => {
+    await runAt(cluster, [cluster.observedAgent], 'an election', (agent) => {
       const campaign = new AbortController()
       return agent.lead(name, () => campaign.abort(), { ...NOTE, signal: campaign.signal })
     })
   }
 }
 
-/** The resident holds a lock while an action runs, which must not jump. It must not lose the lock. */
+/** The observed agent holds a lock while an action runs, which must not jump. It must not lose the lock. */
 export async function holdLock(
   operator: LifeOperator,
   action: () => Promise<unknown>,
 ): Promise<void> {
   const { cluster } = operator
   const name = `held${operator.takeNumber()}`
-  const hosts = [cluster.resident]
+  const hosts = [cluster.observedAgent]
   const locks = await runAt(cluster, hosts, 'a lock', (agent) => agent.lock(name, NOTE))
   await action()
   cluster.locksHeldThroughChanges++
@@ -61,7 +61,7 @@ export async function runJobs(operator: LifeOperator): Promise<void> {
   const { cluster, random } = operator
   for (let i = 0; i < JOBS_PER_EPISODE; i++) {
     const name = `job${operator.takeNumber()}`
-    const hosts = [cluster.resident, ...random.sample(operator.stoppable, 2)]
+    const hosts = [cluster.observedAgent, ...random.sample(operator.stoppable, 2)]
     const end = cluster.causes.begin('change', ...hosts.map((host) => host.name))
     const uses = await runAt(cluster, hosts, 'the start of a job', async (agent) => ({
       channel: agent.channel(name, { answer: (bytes) => bytes }),

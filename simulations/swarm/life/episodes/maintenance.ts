@@ -3,7 +3,7 @@ import { HOUR_MS } from '../draw-life.ts'
 import type { LifeOperator } from '../life-operator.ts'
 import { holdLock } from './library.ts'
 
-/** Restarts each agent but the resident, as soon as that is safe. */
+/** Restarts each agent but the observed one, as soon as that is safe. */
 export async function restartAll(operator: LifeOperator): Promise<void> {
   const { cluster, random } = operator
   const restartInTurn = async (): Promise<void> => {

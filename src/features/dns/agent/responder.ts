@@ -96,7 +96,7 @@ function isDenial(match: NameMatch | undefined): boolean {
   return match.kind === 'service' && !match.instances.some(({ state }) => state === 'up')
 }
 
-/** Whether a match is a denial that may be due only to what this agent cannot see. */
+/** Whether a negative answer may be wrong, because this agent has just started or is cut off. */
 function isDoubtfulDenial(match: NameMatch | undefined, data: DnsZoneData): boolean {
   if (!data.isComplete()) return isDenial(match)
   if (match?.kind !== 'service' || !data.isCutOff()) return false
