@@ -12,7 +12,7 @@ import { until } from '../harness/until.ts'
 const KEYS = Array.from({ length: 100 }, (_, i) => `key-${i}`)
 const VALUE = 'v'.repeat(100_000)
 
-/** Preloaded into an agent, whose disk then cannot create the folder for former rows. */
+/** Preloaded into an agent, whose disk then cannot create the folder for overwritten rows. */
 const FAILING_DISK = `
   const files = require('node:fs/promises')
   const { mkdtemp } = files

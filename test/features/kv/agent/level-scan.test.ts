@@ -14,7 +14,7 @@ import { ALL_ROWS } from '../../../../src/features/kv/core/row.ts'
 import { VersionedStore } from '../../../../src/features/kv/core/store/versioned-store.ts'
 import { createRows } from '../core/memory-fixtures.ts'
 import { ALL_KEYS, CorruptRowError, type Entry, type Span } from '../../../../src/base/storage.ts'
-import { FORMER_ROWS_PREFIX } from '../../../../src/features/kv/agent/leveldb/former-rows.ts'
+import { OVERWRITTEN_ROWS_PREFIX } from '../../../../src/features/kv/agent/leveldb/overwritten-rows.ts'
 import { MAX_UNSAVED_KEYS } from '../../../../src/features/kv/agent/leveldb/level-scan.ts'
 import {
   LevelStorage,
@@ -81,7 +81,7 @@ function interceptTemporaryLookups(before: () => Promise<unknown>): void {
   })
 }
 
-/** Stalls the copying of former rows to the disk, until the returned function is called. */
+/** Stalls the copying of overwritten rows to the disk, until the returned function is called. */
 function stallCopying(): () => void {
   const mayCopy = deferred<undefined>()
   interceptTemporaryLookups(() => mayCopy.promise)
@@ -96,7 +96,7 @@ async function listTables(): Promise<string[]> {
 }
 
 async function listTemporaryFolders(store = directory): Promise<string[]> {
-  return (await readdir(store)).filter((name) => name.startsWith(FORMER_ROWS_PREFIX))
+  return (await readdir(store)).filter((name) => name.startsWith(OVERWRITTEN_ROWS_PREFIX))
 }
 
 /** Whether a scan has created its database. The folder alone can appear before `mkdtemp` returns. */
@@ -116,7 +116,7 @@ async function scanRows(span: Span, afterFirstBatch?: () => Promise<void>): Prom
   return rows.map(summarize)
 }
 
-/** Returns a paused scan whose former rows are on the disk. */
+/** Returns a paused scan whose overwritten rows are on the disk. */
 async function pauseScanAndDropRows(): Promise<AsyncIterator<readonly Entry[]>> {
   await storage.write(ROWS)
   const scan = storage.scan(ALL_KEYS)[Symbol.asyncIterator]()
@@ -186,7 +186,7 @@ test('a scan is not affected if a writer reuses the buffer of a key after its wr
   expect(rows).toEqual(ROWS.map(summarize))
 })
 
-test('writes do not outrun the saving of former rows, for all of which a flush would wait', async () => {
+test('writes do not outrun the saving of overwritten rows, for all of which a flush would wait', async () => {
   await storage.write(ROWS)
   let unsavedKeys = 0
   const getMany = Reflect.get(ClassicLevel.prototype, 'getMany') as (...args: unknown[]) => never
@@ -208,7 +208,7 @@ test('writes do not outrun the saving of former rows, for all of which a flush w
   })
 })
 
-test('the former rows of a scan count as used space until it is closed', async () => {
+test('the overwritten rows of a scan count as used space until it is closed', async () => {
   const scan = await pauseScanAndDropRows()
   expect(await storage.size()).toBeGreaterThan(2_000_000)
   await scan.return?.()
@@ -216,7 +216,7 @@ test('the former rows of a scan count as used space until it is closed', async (
   expect(await storage.size()).toBeLessThan(100_000)
 })
 
-test('the former rows of a scan are deleted by a close, and by the first open after a crash', async () => {
+test('the overwritten rows of a scan are deleted by a close, and by the first open after a crash', async () => {
   const scan = await pauseScanAndDropRows()
   const [folder = ''] = await listTemporaryFolders()
   const crashed = join(base, 'crashed')
@@ -291,7 +291,7 @@ test.each([
     await storage.write(ROWS)
     const rows = await scanRows(ALL_KEYS, async () => {
       await deleteRows(48)
-      await until(hasTemporaryDatabase, 'the database of former rows')
+      await until(hasTemporaryDatabase, 'the database of overwritten rows')
       freeBytes = reserve + MIB
       await write()
       await until(async () => (await listTemporaryFolders()).length === 0, 'their deletion')

@@ -19,7 +19,7 @@ import {
 import { toStorageError } from '../../../../agent/disk/leveldb/level-errors.ts'
 import { SpanReader } from '../../../../agent/disk/leveldb/span-reader.ts'
 import { createCorruptRowError, type EngineScan } from '../checksummed-storage.ts'
-import { FormerRows } from './former-rows.ts'
+import { OverwrittenRows } from './overwritten-rows.ts'
 import { LevelScan } from './level-scan.ts'
 import type { LargeWriteBuffer } from './level-write-buffer.ts'
 import { LogPreallocator, measureLogBytes } from './log-preallocator.ts'
@@ -173,9 +173,11 @@ export class LevelEngine implements Engine {
 
   private openCopyingScan(span: Span, onYield: OnScanYield): Promise<LevelScan> {
     const { file } = this
-    const formerRows = new FormerRows(file.directory, (bytes) => file.checkTemporarySpace(bytes))
+    const overwrittenRows = new OverwrittenRows(file.directory, (bytes) =>
+      file.checkTemporarySpace(bytes),
+    )
     return file.read((level) => {
-      const scan = new LevelScan(level, span, formerRows, onYield)
+      const scan = new LevelScan(level, span, overwrittenRows, onYield)
       // The scan must see all of this write or none of it, and does not wait for it.
       scan.preserve(this.pendingChanges)
       this.copyingScans.add(scan)

@@ -14,7 +14,7 @@ import { deferred } from '../../../../agent/system/deferred.ts'
 import { compareBytes } from '../../../../base/wire/byte-order.ts'
 import { errorMessage } from '../../../../base/text/error-details.ts'
 import type { Change, Entry, OnScanYield, Span } from '../../../../base/storage.ts'
-import { toSortableText, type FormerBatch, type FormerRows } from './former-rows.ts'
+import { toSortableText, type OverwrittenBatch, type OverwrittenRows } from './overwritten-rows.ts'
 
 /**
  * Limits the former values that are read at once. Each may be large, but each lookup also takes a turn
@@ -25,7 +25,7 @@ const MAX_SMALL_VALUE_BYTES = 8 * 1024
 /** Bulk writes are faster than the lookups of their former values, and a flush waits for all of those. */
 export const MAX_UNSAVED_KEYS = 2048
 
-const NO_FORMER_ROWS: FormerBatch = { rows: new Map(), rest: undefined }
+const NO_OVERWRITTEN_ROWS: OverwrittenBatch = { rows: new Map(), rest: undefined }
 
 /** All current rows of a span. */
 interface CurrentRows {
@@ -36,25 +36,30 @@ interface CurrentRows {
 export class LevelScan {
   private readonly level: LevelReader
   private readonly reader: SpanReader
-  private readonly formerRows: FormerRows
+  private readonly overwrittenRows: OverwrittenRows
   private readonly onYield: OnScanYield
   /** Rows that have been read, but not returned yet. */
   private pending: CurrentRows | undefined
-  /** The tail of the queue of calls to `formerRows`. It never rejects. */
+  /** The tail of the queue of calls to `overwrittenRows`. It never rejects. */
   private lastStep: Promise<unknown> = Promise.resolve()
   /** Each function ends the wait for a step of that queue. Bounded by `MAX_UNSAVED_KEYS`. */
   private readonly stepWaiters = new Set<() => void>()
   /** The keys whose former values have not been saved yet. */
   private unsavedKeys = 0
   private keysPerLookup = KEYS_PER_LOOKUP.large
-  /** The deletion of the former rows, which begins when the scan yields or is closed. */
+  /** The deletion of the overwritten rows, which begins when the scan yields or is closed. */
   private deletion: Promise<void> | undefined
   private isClosed = false
 
-  constructor(level: LevelReader, span: Span, formerRows: FormerRows, onYield: OnScanYield) {
+  constructor(
+    level: LevelReader,
+    span: Span,
+    overwrittenRows: OverwrittenRows,
+    onYield: OnScanYield,
+  ) {
     this.level = level
     this.reader = new SpanReader(span)
-    this.formerRows = formerRows
+    this.overwrittenRows = overwrittenRows
     this.onYield = onYield
   }
 
@@ -94,10 +99,10 @@ export class LevelScan {
       .catch((error: unknown) => this.yieldToWrites(errorMessage(error)))
   }
 
-  /** Accounts for a write to the store, which may need the space that the former rows take. */
+  /** Accounts for a write to the store, which may need the space that the overwritten rows take. */
   recordWrite(bytes: number): void {
-    if (!this.isCopying || !this.formerRows.isOnDisk) return
-    this.formerRows
+    if (!this.isCopying || !this.overwrittenRows.isOnDisk) return
+    this.overwrittenRows
       .claimSpace(bytes)
       .catch((error: unknown) => this.yieldToWrites(errorMessage(error)))
   }
@@ -107,7 +112,7 @@ export class LevelScan {
     for (;;) {
       const current = this.pending ?? (await this.readCurrentRows())
       if (current === undefined) return []
-      const entries = await this.restoreFormerRows(current)
+      const entries = await this.restoreOverwrittenRows(current)
       if (entries.length > 0) return entries
     }
   }
@@ -125,12 +130,12 @@ export class LevelScan {
       const values = await getMany(some)
       const areSmall = values.every((value) => (value?.length ?? 0) <= MAX_SMALL_VALUE_BYTES)
       this.keysPerLookup = KEYS_PER_LOOKUP[areSmall ? 'small' : 'large']
-      await this.formerRows.add(some.map((key, i) => ({ key, value: values[i] ?? null })))
+      await this.overwrittenRows.add(some.map((key, i) => ({ key, value: values[i] ?? null })))
     }
   }
 
   /**
-   * Runs a call to `formerRows` after the earlier ones. If it fails, the scan yields.
+   * Runs a call to `overwrittenRows` after the earlier ones. If it fails, the scan yields.
    * @returns undefined as soon as copying stops, because a stalled call cannot be cancelled
    */
   private async runStep<T>(step: () => Promise<T>): Promise<T | undefined> {
@@ -151,7 +156,7 @@ export class LevelScan {
   }
 
   private stopCopying(): Promise<void> {
-    this.deletion ??= this.lastStep.then(() => this.formerRows.delete()).catch(() => undefined)
+    this.deletion ??= this.lastStep.then(() => this.overwrittenRows.delete()).catch(() => undefined)
     for (const endWait of this.stepWaiters) endWait()
     return this.deletion
   }
@@ -164,10 +169,10 @@ export class LevelScan {
   }
 
   /** Leaves some of the rows pending if their span once held more than a batch. */
-  private async restoreFormerRows({ span, entries }: CurrentRows): Promise<Entry[]> {
-    const taken = await this.runStep(() => this.formerRows.take(span))
+  private async restoreOverwrittenRows({ span, entries }: CurrentRows): Promise<Entry[]> {
+    const taken = await this.runStep(() => this.overwrittenRows.take(span))
     if (this.isClosed) throw new Error('the scan is closed')
-    const { rows, rest } = taken ?? NO_FORMER_ROWS
+    const { rows, rest } = taken ?? NO_OVERWRITTEN_ROWS
     const firstPending = rest ? entries.findIndex(({ key }) => isInSpan(key, rest)) : -1
     this.pending = rest && {
       span: rest,

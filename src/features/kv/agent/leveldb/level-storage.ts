@@ -26,7 +26,7 @@ import {
 } from '../../../../agent/disk/leveldb/level-file.ts'
 import { toStorageError } from '../../../../agent/disk/leveldb/level-errors.ts'
 import { SpanReader } from '../../../../agent/disk/leveldb/span-reader.ts'
-import { FORMER_ROWS_PREFIX, FormerRows } from './former-rows.ts'
+import { OVERWRITTEN_ROWS_PREFIX, OverwrittenRows } from './overwritten-rows.ts'
 import {
   HEALED,
   readHealingProgress,
@@ -145,7 +145,7 @@ export class LevelStorage extends ChecksummedStorage {
     const file = await LevelFile.open(directory, { ...options, onLoss }, tuning)
     try {
       // They only take space, and the next open tries again.
-      await FormerRows.deleteAll(directory).catch(() => undefined)
+      await OverwrittenRows.deleteAll(directory).catch(() => undefined)
       // Builds without checksum support must be locked out before the first checksummed value is
       // written.
       if (!existsSync(join(directory, DOWNGRADE_BLOCKER_FILE))) {
@@ -291,7 +291,7 @@ export class LevelStorage extends ChecksummedStorage {
     const names = await readdir(directory).catch(() => undefined)
     if (names === undefined) return undefined
     const measure = (name: string): Promise<number> =>
-      name.startsWith(FORMER_ROWS_PREFIX)
+      name.startsWith(OVERWRITTEN_ROWS_PREFIX)
         ? measureDirectory(join(directory, name), Infinity)
         : measureFileBytes(directory, name).catch(() => 0)
     let total = 0

@@ -11,7 +11,7 @@ import { SpanReader } from '../../../../agent/disk/leveldb/span-reader.ts'
 import type { Change, Span } from '../../../../base/storage.ts'
 
 /** Begins the names of the temporary databases, which are folders of the store. */
-export const FORMER_ROWS_PREFIX = 'scan-'
+export const OVERWRITTEN_ROWS_PREFIX = 'scan-'
 
 const MAX_MEMORY_BYTES = 1024 * 1024
 /** About what the heap needs for a row, besides its key and value. */
@@ -35,7 +35,7 @@ function runBlockingCall(call: () => Promise<void>): Promise<void> {
   return result
 }
 
-export interface FormerBatch {
+export interface OverwrittenBatch {
   /** By `toSortableText` of the key. The value is null for a row that did not exist. */
   readonly rows: ReadonlyMap<string, Change>
   /** The part of the requested span that these rows do not cover. */
@@ -43,7 +43,7 @@ export interface FormerBatch {
 }
 
 /** Its calls must not overlap. */
-export class FormerRows {
+export class OverwrittenRows {
   private readonly parent: string
   private readonly checkSpace: (bytes: number) => Promise<string | undefined>
   /** Bounded by `MAX_MEMORY_BYTES`. A key that the database has too was added there earlier. */
@@ -53,7 +53,7 @@ export class FormerRows {
   private database: GuardedLevel | undefined
 
   /** @param checkSpace accounts for these bytes, and describes a shortage of disk space */
-  constructor(parent: string, checkSpace: FormerRows['checkSpace']) {
+  constructor(parent: string, checkSpace: OverwrittenRows['checkSpace']) {
     this.parent = parent
     this.checkSpace = checkSpace
   }
@@ -61,7 +61,8 @@ export class FormerRows {
   /** Deletes the databases that a crash has left. The caller must own the store. */
   static async deleteAll(parent: string): Promise<void> {
     for (const name of await readdir(parent))
-      if (name.startsWith(FORMER_ROWS_PREFIX)) await rm(join(parent, name), { recursive: true })
+      if (name.startsWith(OVERWRITTEN_ROWS_PREFIX))
+        await rm(join(parent, name), { recursive: true })
   }
 
   get isOnDisk(): boolean {
@@ -70,7 +71,7 @@ export class FormerRows {
 
   /**
    * Accounts for bytes that are written to the disk. Unlike the other calls, it may run at any time.
-   * @throws {Error} if the disk has too little space left for former rows
+   * @throws {Error} if the disk has too little space left for overwritten rows
    */
   async claimSpace(bytes: number): Promise<void> {
     const shortage = await this.checkSpace(bytes)
@@ -89,7 +90,7 @@ export class FormerRows {
   }
 
   /** Returns the first rows of a span. They cannot be taken again. */
-  async take(span: Span): Promise<FormerBatch> {
+  async take(span: Span): Promise<OverwrittenBatch> {
     const reader = new SpanReader(span)
     const stored = this.database === undefined ? [] : await reader.read(this.database)
     const rest = this.database && reader.unread
@@ -129,7 +130,7 @@ export class FormerRows {
 
   private async createDatabase(): Promise<GuardedLevel> {
     const Level = await loadLevel()
-    this.directory = await mkdtemp(join(this.parent, FORMER_ROWS_PREFIX))
+    this.directory = await mkdtemp(join(this.parent, OVERWRITTEN_ROWS_PREFIX))
     const encodings = { keyEncoding: 'view', valueEncoding: 'view' }
     const level: LevelDatabase = new Level(this.directory, { ...encodings, ...TUNING })
     await openPrivately(level)
