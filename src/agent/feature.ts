@@ -137,11 +137,6 @@ export interface Host extends StartupContext {
   readonly owners: KeyOwners
   /** Submits a command to the node. Returns the rejection, if any. */
   submitCommand(command: NodeCommand): AdvisedRejection | undefined
-  /**
-   * Like `submitCommand`, but returns the rejection as text. Applications call this too, so it
-   * rejects reserved metadata keys.
-   */
-  command(command: NodeCommand): string | undefined
   /** Sets or deletes a metadata entry of this node. Returns the reason if it is rejected. */
   publish(key: ReservedKey, value: Uint8Array | null): string | undefined
   subscribe(listener: AgentEventListener): () => void

@@ -95,7 +95,7 @@ test('a feature is started before the node, and receives the lock events that th
   const cluster = await AssembledCluster.form(1)
   const agent = cluster.agent('n1')
   const { calls } = agent
-  agent.command({ kind: 'lock.look', query: 1, name: 'a' })
+  agent.submitCommand({ kind: 'lock.look', query: 1, name: 'a' })
   await cluster.waitFor(() => calls.some((kind) => kind.startsWith('lock.')))
   const order = ['connect', 'start', 'gossip.started', 'ring.changed']
   expect(calls.filter((call) => order.includes(call))).toEqual(order)

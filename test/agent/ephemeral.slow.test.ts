@@ -1,5 +1,6 @@
 /** Tests ephemeral (diskless) agents from the application's point of view. */
 import { expect, test } from '@jest/globals'
+import type { Host } from '../../src/agent/feature.ts'
 import { until } from '../harness/until.ts'
 import { setUpAgentCleanup, startAgent } from '../features/locks/ring.ts'
 
@@ -37,7 +38,9 @@ test('a removed ephemeral agent rejoins with a new host ID and owns shards again
   const rooms = await ephemeral.share('rooms', { parts: 2, answer: (_part, _key, bytes) => bytes })
   await until(() => rooms.own.length === 2)
   const previousHostId = ephemeral.hostId
-  n1.command({ kind: 'ban', hostId: previousHostId, as: 'removed' })
+  // No request of an operator bans a member that is up.
+  const host = n1 as unknown as Host
+  host.submitCommand({ kind: 'ban', hostId: previousHostId, as: 'removed' })
   await until(() => ephemeral.hostId !== previousHostId)
   await until(() => rooms.owner('lobby')?.hostId === ephemeral.hostId && rooms.own.length === 2)
   expect(await rooms.ask('lobby', Uint8Array.of(7))).toEqual(Uint8Array.of(7))

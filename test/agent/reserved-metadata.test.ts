@@ -29,3 +29,12 @@ test('every key that an agent publishes is reserved, and neither the library nor
   const fromApplication = listEntries().filter((entry) => value.equals(entry.value))
   expect(fromApplication.map(({ key }) => key)).toEqual(['role'])
 })
+
+test('an application cannot submit a command that passes no guard', async () => {
+  const agent = await start('n1')
+  const commands = [{ kind: 'ban', hostId: agent.hostId, as: 'removed' }, { kind: 'leave' }]
+  const reasons = commands.map((command) => agent.command(command as never))
+  expect(new Set(reasons)).toEqual(new Set([agent.command({ kind: 'unknown' } as never)]))
+  expect(reasons).not.toContain(undefined)
+  expect(agent.members().map(({ liveness }) => liveness)).toEqual(['up'])
+})

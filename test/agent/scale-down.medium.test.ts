@@ -40,7 +40,7 @@ async function stopAgents(
 
 async function canLock(cluster: AssembledCluster, name: string): Promise<boolean> {
   const agent = cluster.agent(name)
-  agent.command({ kind: 'lock.acquire', claims: [{ claim: 1, name: 'job', note: '' }] })
+  agent.submitCommand({ kind: 'lock.acquire', claims: [{ claim: 1, name: 'job', note: '' }] })
   const isGranted = () => agent.calls.includes('lock.granted')
   return (await cluster.world.runAsyncUntil(isGranted, 30_000, 100)) !== undefined
 }

@@ -128,7 +128,7 @@ test('a join token that names a ring refuses the operator, but does not hold `ex
   const joiner = await start('joiner', settings)
   for (const fields of [{}, { ifNeeded: true }, { ignoreSilentSeeds: true }])
     expect(await requestBootstrap(joiner, fields)).toBe('change.refused')
-  expect(joiner.command({ kind: 'holdBootstrap', facts: [] })).toBeDefined()
+  expect(joiner.command({ kind: 'holdBootstrap', facts: [] } as never)).toBeDefined()
   expect(joiner.command({ kind: 'found', ignoreSilentSeeds: true })).toBeDefined()
   const ephemeral = await start('ephemeral', { ...settings, ephemeral: true, expect: 1 })
   await until(() => countMembers(ephemeral) === 1)
