@@ -4,7 +4,6 @@ import { hostname } from 'node:os'
 import type { Configuration } from '../agent/configuration/configuration.ts'
 import { renderForOrigins } from '../agent/configuration/origins.ts'
 import { openKeyring } from '../agent/disk/keyring-file.ts'
-import type { LegacyNameValues } from '../agent/disk/legacy-names.ts'
 import { readNodeManifest } from '../agent/disk/node-manifest.ts'
 import { escapeText } from '../base/text/escape-text.ts'
 import { errorMessage } from '../base/text/error-details.ts'
@@ -55,7 +54,6 @@ export async function checkAgent(
   initial: Configuration,
   warnings: readonly string[],
   resolver: Resolver = systemResolver,
-  legacyNames: LegacyNameValues = {},
 ): Promise<{ summary: AgentSummary; lines: string[] }> {
   const notes = [...warnings, ...(usesDefaultBind(initial) ? [AUTO_PORTS_NOTE] : [])]
   const configuration = await withJoinToken(initial)
@@ -71,7 +69,7 @@ export async function checkAgent(
   )
   const internal = await resolveInternalAddress(configuration, bound, address)
   const found = await Promise.all(seeds.map((seed) => describeSeed(seed, resolver)))
-  const problems = await findStartProblems(initial, address, legacyNames)
+  const problems = await findStartProblems(initial, address)
   for (const { code, unrendered } of problems) {
     const next = code === 'join.unreadable' ? UNREAD_TOKEN_NOTE : unrendered.next
     notes.push(renderForOrigins(initial.origins, msg`${unrendered.message} ${next}`))

@@ -65,16 +65,14 @@ export interface ProcessHost {
 
 type Restart = Pick<AgentOptions, 'lastMove' | 'wasMember'>
 
-/** The warnings and legacy values found while loading the settings. */
-type LoadDiagnostics = Partial<
-  Pick<Extract<ConfigurationResult, { kind: 'settled' }>, 'warnings' | 'misread'>
->
+/** The warnings found while loading the settings. */
+type LoadDiagnostics = Partial<Pick<Extract<ConfigurationResult, { kind: 'settled' }>, 'warnings'>>
 
 /** Runs an agent until it stops, and returns the exit code. Operator errors are logged, not thrown. */
 export async function runAgentProcess(
   configuration: Configuration,
   host: ProcessHost = process,
-  { warnings = [], misread = {} }: LoadDiagnostics = {},
+  { warnings = [] }: LoadDiagnostics = {},
 ): Promise<number> {
   const { program } = configuration
   host.on(FILE_SIZE_SIGNAL, ignoreSignal)
@@ -90,7 +88,7 @@ export async function runAgentProcess(
     for (const warning of warnings) log.say('warn', warning)
     const application = program === '' ? undefined : await loadApplication(program)
     const start = async (settings: Configuration, restart?: Restart): Promise<Agent> => {
-      const started = await runAgent(settings, { log, misread, ...restart, signals: false })
+      const started = await runAgent(settings, { log, ...restart, signals: false })
       logIdentity.name = started.name
       logIdentity.hostId = started.hostId
       signals.setAgent(started)

@@ -5,13 +5,13 @@
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Configuration } from '../agent/configuration/configuration.ts'
+import { checkNoMisreadName } from '../agent/configuration/misread-names.ts'
 import { checkNoPlaceholder } from '../agent/configuration/placeholders.ts'
 import {
   checkPlacementAgainstManifest,
   getNodeName,
 } from '../agent/configuration/ring-placement.ts'
 import { checkOwner, createCorruptDirectoryError } from '../agent/disk/data-directory.ts'
-import type { LegacyNameValues } from '../agent/disk/legacy-names.ts'
 import {
   hasLeftMarker,
   hasStoredRing,
@@ -49,7 +49,6 @@ const ignore = (): void => undefined
 export async function findStartProblems(
   requested: Configuration,
   address: Address,
-  legacyNames: LegacyNameValues,
 ): Promise<OperatorError[]> {
   const problems: OperatorError[] = []
   async function attempt<T>(check: () => T | Promise<T>): Promise<T | undefined> {
@@ -82,7 +81,7 @@ export async function findStartProblems(
     problems.push(createCorruptDirectoryError(cause, dataDir, manifest, configuration))
   }
   await attempt(() => checkApiExposure(api ?? '', configuration))
-  if (manifest) await attempt(() => checkSameNode(configuration, manifest, legacyNames))
+  if (manifest) await attempt(() => checkSameNode(configuration, manifest))
   await attempt(() => checkHasKey(configuration, manifest))
   if (configuration.new && !hasStoredRing(manifest))
     await attempt(async () =>
@@ -116,20 +115,13 @@ async function predictKeyring(
   return configuration
 }
 
-/** Checks the settings that a node cannot change. It keeps a name that an older version misread. */
-function checkSameNode(
-  configuration: Configuration,
-  manifest: NodeManifest,
-  legacyNames: LegacyNameValues,
-): void {
-  const getName = (key: 'cluster' | 'dc' | 'rack', stored: string): string =>
-    legacyNames[key] === stored ? stored : configuration[key]
-  checkOwner(manifest, configuration.dataDir, getName('cluster', manifest.cluster))
-  const { place, member } = manifest
+/** Checks the settings that a node cannot change. */
+function checkSameNode(configuration: Configuration, manifest: NodeManifest): void {
+  const { cluster, place, member } = manifest
+  checkNoMisreadName(configuration, { cluster, ...member })
+  checkOwner(manifest, configuration.dataDir, configuration.cluster)
   if (place === undefined || member === null || !hasStoredRing(manifest)) return
-  const { dc, rack } = member ?? place
-  const configured = { ...configuration, dc: getName('dc', dc), rack: getName('rack', rack) }
-  checkPlacementAgainstManifest(configured, place, member)
+  checkPlacementAgainstManifest(configuration, place, member)
 }
 
 /** Throws if this user cannot tell, because a missing database means that the node must be rebuilt. */

@@ -175,14 +175,14 @@ test.each([
   expect(await check(settings)).toEqual({ exitCode: 0, problems: [code] })
 })
 
-test('agent --check --strict accepts a rack that an older version misread, beside the running agent', async () => {
+test('agent --check --strict refuses a rack that an older version misread, beside the running agent', async () => {
   restore('member')
   const agent = await start({})
   try {
     writeFileSync(file, JSON.stringify(USUAL).replace('"1.1"', '1.10'))
     expect(
       await runCli(['agent', '--config', file, '--check', '--strict'], new FakeContext()),
-    ).toBe(0)
+    ).toBe(1)
   } finally {
     await agent.stop('now')
   }

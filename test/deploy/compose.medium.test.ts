@@ -105,7 +105,7 @@ test('the compose file starts five agents in two racks that form an encrypted ri
       },
       readFile: () => Promise.reject(new Error('no file is named')),
     })
-    expect(loaded).toMatchObject({ kind: 'settled', warnings: [], misread: {} })
+    expect(loaded).toMatchObject({ kind: 'settled', warnings: [] })
     if (loaded.kind === 'settled') agents.push(await runAgent(loaded.configuration))
   }
   expect(agents).toHaveLength(5)

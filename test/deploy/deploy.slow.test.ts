@@ -34,7 +34,7 @@ async function loadAgentConfiguration(
     env,
     readFile: (path) => Promise.resolve(read(path)),
   })
-  expect(loaded).toMatchObject({ kind: 'settled', warnings: [], misread: {} })
+  expect(loaded).toMatchObject({ kind: 'settled', warnings: [] })
   if (loaded.kind !== 'settled') throw new Error('refused')
   return loaded.configuration
 }

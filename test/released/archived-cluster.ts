@@ -55,7 +55,6 @@ export class ArchivedCluster extends LiveCluster {
   private async startAgent(flags: Record<string, unknown>): Promise<void> {
     const loaded = await loadConfiguration({ flags, env: this.env, readFile: readBoundedFile })
     if (loaded.kind === 'refused') throw new Error(loaded.problems.join('\n'))
-    const { configuration, misread } = loaded
-    this.agents.push(await runAgent(configuration, { misread, signals: false }))
+    this.agents.push(await runAgent(loaded.configuration, { signals: false }))
   }
 }

@@ -17,8 +17,6 @@ type Values = Readonly<Record<string, unknown>>
 
 export interface FileContent {
   readonly values?: Values
-  /** By setting, the value that older versions read because they parsed text as a number. */
-  readonly misread?: Readonly<Record<string, string>>
   /** A problem with the file as a whole. */
   readonly problem?: string
   readonly warning?: string
@@ -78,13 +76,11 @@ async function parseContent(path: string, text: string): Promise<FileContent> {
 /** Replaces the parsed value of each text setting with its literal spelling in the file. */
 function restoreLiteralText(values: Values, literal: unknown): FileContent {
   const texts = isMapping(literal) ? literal : {}
-  const misread: Record<string, string> = {}
   const entries = Object.entries(values).map(([key, value]): [string, unknown] => {
     if (value === null || !isTextSetting(key)) return [key, value]
-    if (typeof value === 'number' && texts[key] !== String(value)) misread[key] = String(value)
     return [key, texts[key]]
   })
-  return { values: Object.fromEntries(entries), misread }
+  return { values: Object.fromEntries(entries) }
 }
 
 function isTextSetting(key: string): boolean {

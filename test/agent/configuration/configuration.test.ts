@@ -198,7 +198,7 @@ test.each([
     seeds: ['n1:7'],
   }
   const loaded = await load({ file, flags: { config } })
-  expect(loaded).toMatchObject({ configuration: names, misread: { rack: '1.1', dc: '1000' } })
+  expect(loaded).toMatchObject({ configuration: names })
 })
 
 test.each(['a.yaml', 'a.json'])('a duplicate key in %s is rejected', async (config) => {
@@ -225,7 +225,7 @@ test('spaces in lists and quotes around variable values are stripped', async () 
   const env = { MURMUR_SEEDS: '"n1:7, n2:7 ,"', MURMUR_RACK: "'r1'", MURMUR_TOKENS: '"8"' }
   const loaded = await load({ env })
   const configuration = { seeds: ['n1:7', 'n2:7'], rack: 'r1', tokens: 8 }
-  expect(loaded).toMatchObject({ configuration, misread: { rack: "'r1'" } })
+  expect(loaded).toMatchObject({ configuration })
 })
 
 test('~ expands to the home directory unless a directory with that literal name exists', async () => {

@@ -1,7 +1,4 @@
-/**
- * Released builds parsed names such as `007` as numbers. Tests that existing nodes keep the names
- * that were stored that way.
- */
+/** Early releases parsed names such as `007` as numbers. A node that has stored such a name must be given it. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -31,33 +28,31 @@ async function startWithConfigFile(file: string): Promise<{ agent: Agent; logLin
   if (loaded.kind === 'refused') throw new Error(loaded.problems.join())
   const logLines: string[] = []
   const log = { ...silentLog, say: (_: string, text: string) => void logLines.push(text) }
-  const agent = await runAgent(loaded.configuration, { log, misread: loaded.misread })
+  const agent = await runAgent(loaded.configuration, { log })
   await agent.ready
   return { agent, logLines }
 }
 
-test('an existing node keeps its misparsed names and warns about each', async () => {
-  // These are the names that da68b56 derived from `cluster: 007`, `rack: 1.10` and `dc: 1e3`.
-  const names = { cluster: '7', name: 'n1', dc: '1000', rack: '1.1', expect: 1 }
+test('a node with a misread name starts only with the value that its error gives', async () => {
+  // These are the names that da68b56 derived from the file below, and from a quoted variable.
+  const names = { cluster: '7', name: '1.5', dc: '1000', rack: '"r1"', expect: 1 }
   const first = await runAgent(configurationOf({ ...BASE_SETTINGS, ...names, dataDir }))
   await until(() => first.node.status(first.now()).epoch !== null)
   await first.stop('drain')
 
-  const { agent, logLines } = await startWithConfigFile(
-    'cluster: 007\nname: n1\nrack: 1.10\ndc: 1e3\n',
-  )
-  try {
-    const { cluster, members } = agent.node.view(agent.now())
-    const [self] = members
-    expect([cluster, self?.rack, self?.dc]).toEqual(['7', '1.1', '1000'])
-    expect(logLines).toEqual([
-      expect.stringContaining('write cluster: "7"'),
-      expect.stringContaining('write dc: "1000"'),
-      expect.stringContaining('write rack: "1.1"'),
-    ])
-  } finally {
-    await agent.stop('now')
-  }
+  const stored = 'cluster: "7"\nname: "1.5"\ndc: "1000"\nrack: "\\"r1\\""\n'
+  for (const [right, wrong, code] of [
+    ['cluster: "7"', 'cluster: 007', 'data.foreign'],
+    ['name: "1.5"', 'name: 1.50', 'place.changed'],
+    ['dc: "1000"', 'dc: 1e3', 'place.changed'],
+    ['rack: "\\"r1\\""', 'rack: r1', 'place.changed'],
+  ] as const)
+    await expect(startWithConfigFile(stored.replace(right, wrong))).rejects.toMatchObject({
+      code,
+      next: expect.stringContaining(right),
+    })
+  for (const file of [stored, stored.replace('"1.5"', 'renamed')])
+    await (await startWithConfigFile(file)).agent.stop('now')
 })
 
 test('a new node uses the names exactly as written', async () => {

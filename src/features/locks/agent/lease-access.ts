@@ -18,8 +18,7 @@ export function createLeaseAccess(host: Host): Pick<LockHost, 'command' | 'heldU
     return rejection && formatRejection(rejection)
   }
   const evidence = clock.watchMissedSuspends?.()
-  if (evidence === undefined)
-    return { command: submit, heldUntil: () => node.locksHeldUntil }
+  if (evidence === undefined) return { command: submit, heldUntil: () => node.locksHeldUntil }
 
   const report = (): void => {
     const by = evidence.take()
