@@ -3,7 +3,8 @@
  * reference in `api/`. The manual's pages are those of docs/SUMMARY.md, with the book's theme.
  */
 import { spawnSync } from 'node:child_process'
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, globSync, mkdirSync, mkdtempSync, readFileSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, posix, resolve } from 'node:path'
 import { buildBook, hasWarnings } from './book.ts'
@@ -120,6 +121,18 @@ ${excluded.join('\n')}
 `
 }
 
+/** Alone, the book links to the manual's pages as plain text. On the site, it links to the pages. */
+export function linkBookToManual(site: string) {
+  for (const page of globSync(join(site, 'book/**/*.html'))) {
+    const html = readFileSync(page, 'utf8').replace(
+      /href="((?:\.\.\/)*)source\/(docs\/[\w./-]+)\.txt"/g,
+      (link, up: string, path: string) =>
+        existsSync(join(site, `${path}.html`)) ? `href="${up}../${path}.html"` : link,
+    )
+    writeFileSync(page, html)
+  }
+}
+
 function readTitle(page: string) {
   return /^# (.+)$/m.exec(readFileSync(join(root, page), 'utf8'))?.[1] ?? page
 }
@@ -137,6 +150,7 @@ async function buildSite() {
 
   if ((await buildBook()) !== 'built') throw new Error('The book could not be built.')
   cpSync(join(root, 'dist/book'), join(site, 'book'), { recursive: true })
+  linkBookToManual(site)
 
   const typedoc = join(root, 'node_modules/typedoc/bin/typedoc')
   const args = [typedoc, '--out', join(site, 'api'), '--readme', 'none']

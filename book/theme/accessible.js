@@ -23,6 +23,21 @@
     }
   }
 
+  // mdBook marks each word of a search wherever it occurs, so "a" would mark that letter in every word.
+  // A letter stays marked only where it is a word, in a search for nothing longer, such as "R W".
+  function unmarkLetters() {
+    const words = (new URLSearchParams(location.search).get('highlight') ?? '').split(' ')
+    const hasLongerWord = words.some((word) => word.length > 1)
+    // Two marks in a row have an empty text between them.
+    document.querySelector('main').normalize()
+    const isInWord = ({ previousSibling, nextSibling }) =>
+      /\w$/.test(previousSibling?.textContent ?? '') || /^\w/.test(nextSibling?.textContent ?? '')
+    const unwanted = [...document.querySelectorAll('main mark')].filter(
+      (mark) => mark.textContent.length === 1 && (hasLongerWord || isInWord(mark)),
+    )
+    for (const mark of unwanted) mark.replaceWith(...mark.childNodes)
+  }
+
   // A search result leads to a section. Unfold only the first match of each word there, because
   // the other boxes may hold answers that the reader has not asked for.
   function revealMatches() {
@@ -130,6 +145,7 @@
   for (const code of document.querySelectorAll('main code.language-console'))
     code.classList.toggle('report', /^\$ npm run mine|^(\$ .*\n)+$/.test(code.textContent))
 
+  addEventListener('load', unmarkLetters)
   addEventListener('load', revealMatches)
   addEventListener('load', reach)
   addEventListener('resize', reach)

@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { chromium, type Browser, type Locator, type Page } from 'playwright-core'
 import { findMdbook } from '../../scripts/mdbook.ts'
-import { buildManual } from '../../scripts/site.ts'
+import { buildManual, linkBookToManual } from '../../scripts/site.ts'
 import { assertDefined } from '../../src/base/assert.ts'
 import { browserPath } from '../harness/browser.ts'
 import { TEST_TIMEOUT_MS, until } from '../harness/until.ts'
@@ -31,6 +31,7 @@ describeIfAvailable('navigation (needs Chromium and mdBook)', () => {
     const program = assertDefined(mdbook, 'mdBook')
     buildManual(program, folder)
     execFileSync(program, ['build', '.', '--dest-dir', join(folder, 'book')], { stdio: 'pipe' })
+    linkBookToManual(folder)
     browser = await chromium.launch({
       executablePath: assertDefined(browserPath, 'a browser'),
       args: ['--no-sandbox'],
@@ -159,6 +160,28 @@ describeIfAvailable('navigation (needs Chromium and mdBook)', () => {
     await page.goBack()
     expect(await page.locator('details[open]').count()).toBe(0)
     expect(await toggle.isChecked()).toBe(false)
+  })
+
+  test('the book leads to the manual', async () => {
+    const page = await open('book/index.html', DESKTOP)
+    await page.locator('main a', { hasText: 'docs/tour.md' }).click()
+    await page.waitForURL(urlOf('docs/tour.html'))
+    expect(await page.locator('main h1').count()).toBe(1)
+  })
+
+  test('a search marks a single letter only as a word, and only if it has no longer word', async () => {
+    const listMarks = async (path: string): Promise<Set<string>> => {
+      const marks = await (await open(path, DESKTOP)).locator('mark').allTextContents()
+      return new Set(marks.map((text) => text.toLowerCase()))
+    }
+    expect(await listMarks('docs/nodes.html?highlight=replace%20a%20dead%20node')).toEqual(
+      new Set(['replace', 'dead', 'node']),
+    )
+    const page = await open('book/09-dynamo-riak-redis.html?highlight=W', DESKTOP)
+    const words = (await page.locator('main').textContent())?.match(/\bw\b/gi) ?? []
+    expect(words.length).toBeGreaterThan(0)
+    expect(await page.locator('mark').count()).toBeGreaterThan(0)
+    expect(await page.locator('mark').count()).toBeLessThanOrEqual(words.length)
   })
 
   test('a search result unfolds the rule with its match, and no other', async () => {
