@@ -17,6 +17,8 @@ const PURPOSES = [
   ['stops/', 'safe stops (30.1)'],
   ['node/', 'the node that combines the protocols (12)'],
   ['cluster/', 'consensus on the ring, and topology changes (15, 23, 24, 27)'],
+  ['operations/', "the decision on an operator's request (32)"],
+  ['features/history/', 'status and diagnosis (34)'],
   ['agent/api/', 'the HTTP API (32, 33)'],
   ['agent/', 'sockets, disks and configuration (30)'],
   ['cli/', 'the command line'],
