@@ -1,7 +1,7 @@
 /** The definition of an exercise chapter. Each chapter has a file in `chapters/`. */
 import type { Millis } from '../../src/base/machine.ts'
-import type { MakeCluster } from './given/cluster.ts'
-import type { Part, Parts, Start } from './given/node.ts'
+import type { Cluster, MakeCluster } from './given/cluster.ts'
+import type { NodeEvent, Part, Parts, Start } from './given/node.ts'
 
 /** The code under test: the reader's, the book's solution, a skeleton, or the reference. */
 export interface Subject {
@@ -13,13 +13,27 @@ export interface Subject {
   readonly file: (name: string) => unknown
 }
 
-export interface Verdict {
+/** The part of a run that explains a failure, which `--show` draws. All of it is optional. */
+export interface Focus {
+  /** The run that failed. By default, it is the check's last. */
+  readonly run?: Cluster
+  /** When the failure occurred. By default, at the end of the run. */
+  readonly at?: Millis | undefined
+  /** When its cause began. By default, with the last fault before it. */
+  readonly since?: Millis | undefined
+  /** When its consequences ended, if that was later. */
+  readonly until?: Millis | undefined
+  /** Where it occurred, and another node that took part. By default, all nodes are drawn. */
+  readonly node?: string | undefined
+  readonly peer?: string | undefined
+  /** Words, such as a key or a request's ID, of which a relevant message contains one. */
+  readonly about?: readonly string[]
+}
+
+export interface Verdict extends Focus {
   readonly ok: boolean
   /** The observed result in a few words, such as `the last after 8.0 s`. */
   readonly saw: string
-  /** When and where the failure occurred. `--show` draws the messages before it. */
-  readonly at?: Millis
-  readonly node?: string
   /** Whether the reader's external program crashed, so that the property was not tested. */
   readonly hasCrashed?: boolean
   /** Whether the reader has not begun this part of the exercise, which is no failure. */
@@ -75,6 +89,8 @@ export interface ChapterPart<File = unknown> {
   readonly name: string
   /** An earlier module that this one replaces. */
   readonly instead?: string
+  /** The events of other modules that have no effect on this one, which `--show` leaves out. */
+  readonly ignores?: readonly NodeEvent['kind'][]
   /** The line that the reader adds to the list in `mine/node.ts`, such as `swim: new Swim(start)`. */
   readonly line: string
   /** A declaration above that list, if later modules depend on this one. */

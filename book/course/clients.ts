@@ -1,4 +1,5 @@
 /** A client workload for the checks: it writes new rows, reads them back, and counts the losses. */
+import type { Millis } from '../../src/base/machine.ts'
 import { Random } from '../../src/base/random.ts'
 import type { Verdict } from './chapter.ts'
 import type { Cluster } from './given/cluster.ts'
@@ -24,6 +25,8 @@ export class Clients {
   private eventCount = 0
   /** Reads during the workload that did not return an acknowledged row. */
   private staleReads = 0
+  /** The first read that returned a wrong value, with the number of its row. */
+  private firstWrongRead: { at: Millis; row: string; id: string } | undefined
   /** The numbers of the rows that the final reads returned. */
   private readonly found = new Set<string>()
 
@@ -73,7 +76,12 @@ export class Clients {
     const summary = `${rows.length} of ${writeCount} writes acknowledged, ${lost} lost`
     const saw = this.staleReads > 0 ? `${summary}, ${this.staleReads} stale reads` : summary
     const ok = lost === 0 && this.staleReads === 0 && rows.length >= minAcked * writeCount
-    return { ok, saw, at: nodes.now }
+    const { at, id, row = rows.find((n) => !this.found.has(n)) } = this.firstWrongRead ?? {}
+    if (row === undefined) return { ok, saw }
+    const ids = id === undefined ? [`w${row}`] : [`w${row}`, id]
+    // The reader's messages need not carry the client's ID, but they must name the key.
+    const hasIds = id !== undefined && nodes.messages.some(({ text }) => text.includes(id))
+    return { ok, saw, since: 0, at, about: hasIds ? ids : [...ids, `k${row}`] }
   }
 
   private read(phase: 'r' | 'end', coordinators: readonly string[], n: string): void {
@@ -84,11 +92,12 @@ export class Clients {
   private processEvents(): void {
     const { told } = this.nodes
     for (; this.eventCount < told.length; this.eventCount++) {
-      const event = told[this.eventCount]?.event
+      const { at = 0, event } = told[this.eventCount] ?? {}
       if (event?.kind === 'acked') this.acked.push(event.id.slice(1))
       if (event?.kind !== 'read') continue
       const [phase, , n = ''] = event.id.split('-')
       const isCorrect = event.value === `value ${n}`
+      if (!isCorrect) this.firstWrongRead ??= { at, row: n, id: event.id }
       if (phase === 'end' && isCorrect) this.found.add(n)
       if (phase === 'r' && !isCorrect) this.staleReads++
     }

@@ -43,6 +43,22 @@ function findRepeatedDown(
   return undefined
 }
 
+/** Returns a time shortly before the last message between two nodes that was lost before `end`. */
+function findLastLoss(
+  { messages }: Cluster,
+  one: string,
+  other: string | undefined,
+  end: Millis,
+): Millis {
+  const lost = messages.findLast(
+    ({ at, from, to, arrivals }) =>
+      at <= end &&
+      arrivals.length === 0 &&
+      [from, to].every((name) => name === one || name === other),
+  )
+  return Math.max(0, (lost?.at ?? 0) - 10)
+}
+
 export const findsDeath: Check = {
   promise: 'every node detects a crash within 15 s',
   question: 'A peer stops responding. How does one node find out, and how do all the others?',
@@ -52,10 +68,23 @@ export const findsDeath: Check = {
     nodes.run(30_000)
     nodes.fault({ kind: 'crash', nodes: ['n7'] })
     nodes.run(20_000)
-    const last = Math.max(...findDetectionTimes(nodes, 'n7', 30_000)) - 30_000
+    const detections = findDetectionTimes(nodes, 'n7', 30_000)
+    const last = Math.max(...detections) - 30_000
     const saw = last === Infinity ? 'some never do' : `the last after ${seconds(last)}`
     // The first probe of a crashed node comes at a random time.
-    if (last > 15_000) return { ok: false, saw, at: 50_000, node: 'n7', mayBeLuck: last < Infinity }
+    if (last > 15_000) {
+      const slowest = nodes.names.filter((name) => name !== 'n7')[
+        detections.indexOf(Math.max(...detections))
+      ]
+      return {
+        ok: false,
+        saw,
+        since: 30_000,
+        node: slowest,
+        peer: 'n7',
+        mayBeLuck: last < Infinity,
+      }
+    }
     const repeated = findRepeatedDown(nodes, 'n7')
     if (repeated === undefined) return { ok: true, saw }
     const { by, at, times } = repeated
@@ -79,7 +108,9 @@ export const falseAlarms: Check = {
     const saw = `${wrong.length} false positives, first ${whom ?? 'an unknown node'} by ${by} at ${seconds(at)}`
     // In one run of a hundred, a refutation misses a node or two of a correct cluster.
     const victims = new Set(wrong.map((each) => 'peer' in each.event && each.event.peer))
-    return { ok: false, saw, at, node: by, mayBeLuck: victims.size === 1 && wrong.length <= 3 }
+    const mayBeLuck = victims.size === 1 && wrong.length <= 3
+    const since = findLastLoss(nodes, by, whom, at)
+    return { ok: false, saw, since, at, node: by, peer: whom, mayBeLuck }
   }),
 }
 
@@ -99,7 +130,7 @@ export const price: Check = {
     const many = cost(64)
     if (few === 0) return { ok: false, saw: 'nothing was sent' }
     const saw = `${few.toFixed(0)} and ${many.toFixed(0)} bytes per second`
-    return { ok: many <= 2 * few, saw }
+    return { ok: many <= 2 * few, saw, since: 20_000 }
   },
 }
 
@@ -127,6 +158,8 @@ export const returns: Check = {
     return {
       ok: wrong.length === 0 && events.length > 0,
       saw: `${wrong.length} still have it down${noticed}`,
+      since: 22_000,
+      node: 'n4',
     }
   },
 }

@@ -1,9 +1,10 @@
 /** Runs the checks up to a chapter or the first crash, and formats the report for the reader. */
 import type { Chapter, Subject } from './chapter.ts'
-import { diagram } from './diagram.ts'
-import type { Cluster, MakeCluster, Message } from './given/cluster.ts'
-import { namesIn } from './given/ring.ts'
+import type { Cluster, MakeCluster } from './given/cluster.ts'
 import { isFailure, judge, linesOf, pointToText, type Judged } from './judge.ts'
+import type { Sequence } from './sequences/rows.ts'
+import { drawAsText } from './sequences/text.ts'
+import { viewFailure, type Choice } from './sequences/view.ts'
 
 /** The seed of every run in the book, so that all readers see the same numbers. */
 export const SEED = 7
@@ -14,8 +15,11 @@ export interface Report {
 }
 
 export interface How {
-  /** Draws the messages before each failure. */
-  readonly show?: boolean
+  /** Draws what led to each failure, with the nodes and times that the reader has chosen. */
+  readonly show?: Choice | undefined
+  /** Receives each drawing, with the number of its chapter and its check. */
+  readonly save?: ((sequence: Sequence, name: string) => void) | undefined
+  readonly seed?: number | undefined
   /** Cached results by check title, because chapters share checks. */
   readonly known?: Map<string, readonly Judged[]> | undefined
   /** Receives each line immediately, because all checks together take up to a minute. */
@@ -26,7 +30,7 @@ export async function reportOf(
   last: Chapter,
   all: readonly Chapter[],
   subject: Subject,
-  { show = false, known = new Map<string, readonly Judged[]>(), say }: How = {},
+  { show, save, seed = SEED, known = new Map<string, readonly Judged[]>(), say }: How = {},
 ): Promise<Report> {
   const lines: string[] = []
   let failures = 0
@@ -38,9 +42,9 @@ export async function reportOf(
   for (const chapter of checkedFor(last, all)) {
     const { number, title, checks, part } = chapter
     add(`${number} ${title}`)
-    for (const check of checks) {
+    for (const [index, check] of checks.entries()) {
       const watched = watching(subject)
-      const verdicts = known.get(check.promise) ?? (await judge(watched.subject, [check], SEED))
+      const verdicts = known.get(check.promise) ?? (await judge(watched.subject, [check], seed))
       known.set(check.promise, verdicts)
       for (const judged of verdicts) {
         add(...linesOf(judged, written))
@@ -48,8 +52,14 @@ export async function reportOf(
         failures++
         if (judged.verdict.hasCrashed) return { lines, failures }
         add(...pointToText(chapter, check))
-        const { at = Infinity, node } = judged.verdict
-        if (show) add(...diagram(named(watched.last(), part?.name), at, node))
+        if (show === undefined) continue
+        const { verdict } = judged
+        const view = viewFailure(verdict.run ?? watched.last(), verdict, part, show)
+        if (typeof view === 'string') add(`        ${view}`)
+        else {
+          add('', ...drawAsText(view), '')
+          save?.(view, `${number}-check-${index + 1}`)
+        }
       }
     }
   }
@@ -61,19 +71,6 @@ function checkedFor(last: Chapter, all: readonly Chapter[]): readonly Chapter[] 
   const until = all.filter(({ number }) => number <= last.number)
   const replaced = new Set(until.map(({ part }) => part?.instead))
   return until.filter(({ part }) => part === undefined || !replaced.has(part.name))
-}
-
-/** Returns the messages of one module, with node names in place of addresses. */
-function named(cluster: Cluster | undefined, part = ''): Message[] {
-  if (cluster === undefined) return []
-  const names = new Map(cluster.names.map((name) => [cluster.addressOf(name), name]))
-  const readable = (text: string): string =>
-    text
-      .replace(/\{\S*"members":\[\S*\}$/, (ring) => namesIn(ring).join(','))
-      .replace(/[\d.]+(:|%3A)\d+/g, (address) => names.get(address.replace('%3A', ':')) ?? address)
-  return cluster.messages
-    .filter(({ text }) => text.startsWith(part))
-    .map((message) => ({ ...message, text: readable(message.text) }))
 }
 
 /** Records the last cluster that a check created. */

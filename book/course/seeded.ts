@@ -1,7 +1,8 @@
 /** Checks that a node is deterministic by running it twice, which works for any language. */
 import type { Subject } from './chapter.ts'
-import { Crash, type Message } from './given/cluster.ts'
+import { Crash } from './given/cluster.ts'
 import { endPrograms } from './given/program.ts'
+import type { Message } from './given/record.ts'
 import { SEED } from './report.ts'
 
 /**

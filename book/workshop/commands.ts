@@ -2,6 +2,7 @@
 import { runCli } from '../../src/cli/run.ts'
 import type { Output } from '../../src/cli/command-context.ts'
 import { figureOf } from '../course/figure.ts'
+import { parseCheckFlags } from '../course/flags.ts'
 import { hunt } from '../course/hunt/hunt.ts'
 import { reportOf } from '../course/report.ts'
 import { chapters, shownAs, solution } from '../course/subjects.ts'
@@ -28,12 +29,12 @@ export async function perform(line: string): Promise<Answer> {
 async function checked([number, ...how]: readonly string[]): Promise<Answer> {
   const all = await chapters()
   const last = all.find((chapter) => String(chapter.number) === number)
-  const as = /^--as (solution|naive|draft-1)$/.exec(how.join(' '))?.[1]
-  if (last === undefined || as === undefined)
+  const { as, seed, show } = parseCheckFlags(how)
+  if (last === undefined || !/^(solution|naive|draft-\d+)$/.test(as))
     throw new Error(
-      `${MINE} ${String(number)}: record a chapter with --as solution, naive or draft-1`,
+      `${MINE} ${String(number)}: record a chapter with --as solution, naive or a draft`,
     )
-  const { lines } = await reportOf(last, [last], await shownAs(as, last))
+  const { lines } = await reportOf(last, [last], await shownAs(as, last), { seed, show })
   const text = `${lines.join('\n')}\n`
   if (as !== 'solution') return { text }
   const svg = await figureOf(last, await solution(last.number))

@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { SEQUENCES } from '../../book/course/sequences/scenarios.ts'
-import type { Arrow, Note } from '../../book/course/sequences/trace.ts'
+import type { Row } from '../../book/course/sequences/rows.ts'
 import { assertDefined } from '../../src/base/assert.ts'
 
 /** The steps that the text mentions, in order. An `x` follows a node that missed the message. */
@@ -34,9 +34,9 @@ const DESCRIBED_STEPS = {
   ],
 }
 
-function formatRow(row: Arrow | Note): string {
-  if (!('targets' in row)) return `${row.node} ${row.label}`
-  const targets = row.targets.map(({ to, isLost }) => (isLost ? `${to}x` : to))
+function formatRow(row: Row): string {
+  if (row.kind !== 'arrow') return row.label
+  const targets = row.targets.map(({ to, fate }) => (fate === 'lost' ? `${to}x` : to))
   return `${row.from}>${targets.join(',')} ${row.label}`
 }
 

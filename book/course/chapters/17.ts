@@ -36,7 +36,12 @@ const spreads: Check = {
     const first = [...listUpdates(nodes, 'load')].map(([name, [one]]) => ({ name, ...one }))
     const missing = first.filter(({ at }) => at === undefined)
     if (missing.length > 0)
-      return { ok: false, saw: `${missing.length} never get it`, node: missing[0]?.name ?? 'n5' }
+      return {
+        ok: false,
+        saw: `${missing.length} never get it`,
+        since: 30 * ROUND,
+        node: missing[0]?.name ?? 'n5',
+      }
     const odd = first.find(({ value }) => value !== VALUE)
     if (odd !== undefined)
       return { ok: false, saw: `${odd.name} received "${VALUE}" as "${odd.value}"`, node: odd.name }
@@ -118,6 +123,7 @@ const keepsOrder: Check = {
         return {
           ok: false,
           saw: `${name} had ${before.value} and took ${after.value}`,
+          since: Math.max(0, after.at - link.lateMax),
           at: after.at,
           node: name,
         }
@@ -125,6 +131,7 @@ const keepsOrder: Check = {
         return {
           ok: false,
           saw: `${name} still has ${heard.at(-1)?.value ?? 'nothing'}`,
+          since: 22 * ROUND,
           node: name,
         }
       taken += heard.length
@@ -153,7 +160,7 @@ const isCheapAtRest: Check = {
     if (one === 0)
       return { ok: false, saw: 'nothing is sent, so a missed update is never detected' }
     const saw = `${one.toFixed(0)} and ${many.toFixed(0)} bytes per second and node`
-    return { ok: many <= 2 * one, saw }
+    return { ok: many <= 2 * one, saw, since: 60 * ROUND }
   },
 }
 
@@ -262,6 +269,7 @@ export const chapter = chapterOf<typeof solution>({
   file: 'facts',
   part: {
     name: 'facts',
+    ignores: ['up', 'down'],
     line: 'facts: new Facts(start)',
     make: ({ Facts }, start) => new Facts(start),
   },

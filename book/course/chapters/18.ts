@@ -15,17 +15,19 @@ const healsPartition: Check = {
     nodes.run(10_000)
     nodes.fault({ kind: 'partition', sides: [nodes.names.slice(0, 10)], span: 20_000 })
     nodes.run(50_000)
-    const last = new Map<string, string>()
+    const last = new Map<string, { kind: string; by: string; peer: Address }>()
     let verdicts = 0
     for (const { by, event } of nodes.told) {
       if (!('peer' in event)) continue
-      last.set(`${by} of ${event.peer}`, event.kind)
+      last.set(`${by} of ${event.peer}`, { ...event, by })
       if (event.kind === 'down') verdicts++
     }
-    const still = [...last.values()].filter((kind) => kind === 'down').length
+    const still = [...last.values()].filter(({ kind }) => kind === 'down')
     if (verdicts === 0) return { ok: false, saw: 'neither side detected the partition' }
-    const saw = `${still} of ${verdicts} down verdicts remain`
-    return { ok: still === 0, saw, at: 60_000 }
+    const saw = `${still.length} of ${verdicts} down verdicts remain`
+    const [first] = still
+    const peer = nodes.names.find((name) => nodes.addressOf(name) === first?.peer)
+    return { ok: first === undefined, saw, since: 30_000, node: first?.by, peer }
   },
 }
 

@@ -2,7 +2,7 @@
 import type { Address, Millis } from '../../../src/base/machine.ts'
 import type * as solution from '../solution/rows.ts'
 import type * as stagesModule from '../solution/stages.ts'
-import { chapterOf, type Check, type Draft, type Subject } from '../chapter.ts'
+import { chapterOf, type Check, type Draft, type Focus, type Subject } from '../chapter.ts'
 import { Clients } from '../clients.ts'
 import type { Cluster } from '../given/cluster.ts'
 import { isNewer, type Row } from '../given/row.ts'
@@ -67,13 +67,15 @@ const ignoresClocks: Check = {
     nodes.fault({ kind: 'clock jump', nodes: ['n1'], jump: 60_000 })
     // Each later coordinator restarts first, so that it remembers no timestamp.
     const writes = { n1: 'tea', n2: 'milk', n3: 'juice', n4: 'coffee', n5: 'cocoa' }
+    const starts: Millis[] = []
     for (const [by, value] of Object.entries(writes)) {
+      starts.push(nodes.now)
       const outcome = perform(nodes, by, 'write', 'breakfast', value)
       nodes.fault({ kind: 'restart', nodes: nodes.names, disk: 'kept' })
       const read = perform(nodes, 'n4', 'read', 'breakfast')
       if (outcome === 'acked' && read === value) continue
       const saw = `${by} wrote ${value} (${outcome}), and the next read returned ${read}`
-      return { ok: false, saw, at: nodes.now, node: by }
+      return { ok: false, saw, since: starts.at(-2) ?? 0 }
     }
     return { ok: true, saw: '5 of 5 writes' }
   },
@@ -98,7 +100,10 @@ const ordersConcurrentWrites: Check = {
       return values.size === 1 && (values.has('n1') || values.has('n2'))
     }).length
     const saw = `${acked} of 20 acknowledged, ${missed} \`missed\` events, ${agreed} of 10 keys agree`
-    return { ok: acked === 20 && missed === 0 && agreed === keys.length, saw, node: 'n1' }
+    const ok = acked === 20 && missed === 0 && agreed === keys.length
+    const first = nodes.told.find(({ event }) => event.kind === 'missed')
+    const key = first?.event.kind === 'missed' ? first.event.key : 'k0'
+    return { ok, saw, since: 0, at: first?.at, until: 4000 - 1, about: [key] }
   },
 }
 
@@ -122,7 +127,11 @@ const waitsForDisks: Check = {
       return (events[0] === 'failed' ? events[0] : events.join(' and ')) || 'nothing'
     })
     const saw = outcomes.join(', then ')
-    return { ok: saw === 'acked and missed by n3, then failed', saw, node: 'n1' }
+    const isFirstRight = outcomes[0] === 'acked and missed by n3'
+    const ok = isFirstRight && outcomes[1] === 'failed'
+    const name = isFirstRight ? 'n2' : 'n3'
+    const since = isFirstRight ? 4000 : 0
+    return { ok, saw, since, at: since + 3999, about: [`w-${name}`, `k-${name}`] }
   },
 }
 
@@ -173,19 +182,22 @@ const countsOneEpoch: Check = {
     if (perform(nodes, 'n4', 'read', 'breakfast') !== 'failed')
       return { ok: false, saw: 'a replica that is behind was counted', node: 'n4' }
     // One replica responds in the current epoch, and another in the next.
-    const isReadAcross = (epoch: number, next: string): boolean => {
+    const findReadAcross = (epoch: number, next: string): Focus | undefined => {
       const id = `across-${epoch}`
+      const since = nodes.now
       nodes.ask('n4', 'rows', 'read', id, 'breakfast')
       nodes.run(500)
       feed(epoch, next, 'n4')
       nodes.run(4000)
-      return nodes.told.some(({ event }) => event.kind === 'read' && event.id === id)
+      const read = nodes.told.find(({ event }) => event.kind === 'read' && event.id === id)
+      return read && { since, at: read.at }
     }
-    if (isReadAcross(9, 'n2'))
-      return { ok: false, saw: 'a response from before the change was counted', node: 'n4' }
+    const early = findReadAcross(9, 'n2')
+    if (early) return { ok: false, saw: 'a response from before the change was counted', ...early }
     nodes.fault({ kind: 'lag', from: ['n2'], to: ['n4'], by: 1000, span: 500 })
-    if (isReadAcross(12, 'n3'))
-      return { ok: false, saw: 'a late response from the previous epoch was counted', node: 'n4' }
+    const late = findReadAcross(12, 'n3')
+    if (late)
+      return { ok: false, saw: 'a late response from the previous epoch was counted', ...late }
     return { ok: true, saw: 'each quorum has one epoch' }
   },
 }

@@ -2,7 +2,7 @@
 import type { Address, Millis } from '../../../src/base/machine.ts'
 import { Random } from '../../../src/base/random.ts'
 import type * as solution from '../solution/lease.ts'
-import { chapterOf, type Check, type Draft, type Verdict } from '../chapter.ts'
+import { chapterOf, type Check, type Draft, type Focus, type Verdict } from '../chapter.ts'
 import type { Cluster, MakeCluster } from '../given/cluster.ts'
 import type { Start } from '../given/node.ts'
 import { feedRing, RingFeed } from '../ring-feed.ts'
@@ -56,11 +56,16 @@ const tokensRise: Invariant = (earlier, later) =>
     ? undefined
     : `${later.leader} has token ${later.token} after ${earlier.leader} had ${earlier.token}`
 
+/** `--show` continues for so long while two nodes lead. */
+const SHOWN_OVERLAP_MS = 3000
+
 function findViolation(terms: readonly Term[], invariant: Invariant): Verdict | undefined {
   for (const [i, later] of terms.entries())
     for (const earlier of terms.slice(0, i)) {
       const saw = invariant(earlier, later)
-      if (saw !== undefined) return { ok: false, saw, at: later.start, node: later.leader }
+      if (saw === undefined) continue
+      const until = Math.max(later.start, Math.min(earlier.end, later.start + SHOWN_OVERLAP_MS))
+      return { ok: false, saw, at: later.start, until, node: later.leader, peer: earlier.leader }
     }
   return undefined
 }
@@ -168,7 +173,7 @@ const toleratesOneVoterDown: Check = {
   question: 'A voter voted for a losing candidate, or was down. When does it support the leader?',
   shipped: false,
   run: ({ cluster }, seed) => {
-    let lost = 0
+    const stops: Focus[] = []
     for (let run = 0; run < 5; run++) {
       const nodes = cluster(3, seed * 100 + run, { link: SLOW_LINK })
       if (run === 0) electWithout(nodes, 'n3')
@@ -181,9 +186,11 @@ const toleratesOneVoterDown: Check = {
         nodes.fault({ kind: 'start', nodes: [other] })
         nodes.run(5000)
       }
-      if (nodes.told.some(({ event }) => event.kind === 'stops')) lost++
+      const stop = nodes.told.find(({ event }) => event.kind === 'stops')
+      if (stop !== undefined) stops.push({ run: nodes, since: 0, at: stop.at })
     }
-    return { ok: lost === 0, saw: `it stepped down in ${lost} of 5 runs` }
+    const saw = `it stepped down in ${stops.length} of 5 runs`
+    return { ok: stops.length === 0, saw, ...stops[0] }
   },
 }
 
@@ -242,7 +249,7 @@ const survivesVoterChange: Check = {
     const terms = getTerms(nodes)
     const violation = findViolation(terms, noOverlap) ?? findViolation(terms, tokensRise)
     const saw = terms.map(({ leader, token }) => `${leader} with token ${token}`).join(', then ')
-    return violation ?? { ok: terms.length >= 2, saw: saw || 'no leader' }
+    return { since: 10_000, ...(violation ?? { ok: terms.length >= 2, saw: saw || 'no leader' }) }
   },
 }
 

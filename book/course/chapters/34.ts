@@ -79,9 +79,12 @@ function checkCauses(causes: readonly Cause[]): Check['run'] {
       const target = names.slice(0, cause === 'link-down' || cause === 'partition' ? 2 : 1)
       const wanted = `${cause} ${target.sort().join(' ')}`
       const found = formatDiagnosis(diagnose(collectReports(nodes, FAULT_PLANS[cause](names))))
-      return found === wanted ? [] : [`got "${found}", expected "${wanted}"`]
+      const saw = `got "${found}", expected "${wanted}"`
+      return found === wanted ? [] : [{ saw, run: nodes, node: target[0], since: 2 * STEP_MS }]
     })
-    if (mistakes.length > 0) return { ok: false, saw: mistakes.join('; ') }
+    const [first] = mistakes
+    if (first !== undefined)
+      return { ...first, ok: false, saw: mistakes.map(({ saw }) => saw).join('; ') }
     return { ok: true, saw: `all ${causes.length} causes, and no false alarm` }
   }
 }

@@ -1,12 +1,14 @@
 /** Adapts the reference implementation to `Cluster`, so that the same checks run against it. */
 import { injectDisturbance } from '../../../simulations/engine/disturbance.ts'
 import type { KernelEvent } from '../../../simulations/engine/kernel.ts'
+import { FAULT_FREE_LINK } from '../../../simulations/engine/links.ts'
 import { World } from '../../../simulations/engine/world.ts'
 import type { NodeEvent as ReferenceEvent } from '../../../src/node/node.ts'
 import type { MakeCluster } from './cluster.ts'
 import type { NodeEvent } from './node.ts'
+import { Recorder } from './record.ts'
 
-/** The reference has no course modules, so it ignores `ask`. */
+/** The reference has no course modules, so it ignores `ask`, and its record stays empty. */
 export const shipped: MakeCluster = (count, seed, { link = {}, place } = {}) => {
   const world = new World({ seed, link })
   const told: KernelEvent<NodeEvent>[] = []
@@ -20,6 +22,7 @@ export const shipped: MakeCluster = (count, seed, { link = {}, place } = {}) => 
     names: hosts.map(({ name }) => name),
     told,
     messages: [],
+    record: new Recorder({ link: FAULT_FREE_LINK, now: () => world.now, isQueued: () => false }),
     addressOf: (name) => world.host(name).address,
     run: (span) => {
       world.run(span)

@@ -6,7 +6,9 @@ import { Replica } from '../solution/replica.ts'
 import { Rows } from '../solution/rows.ts'
 import { Swim } from '../solution/swim.ts'
 import { solution } from '../subjects.ts'
-import { Trace, type Sequence } from './trace.ts'
+import type { Sequence } from './rows.ts'
+import { Trace } from './trace.ts'
+import { withNames } from './words.ts'
 
 /** A page shows the diagram NAME by including `figures/sequence-NAME.svg`. */
 export const SEQUENCES = new Map<string, () => Sequence | Promise<Sequence>>([
@@ -64,11 +66,11 @@ function traceElection(): Sequence {
   cluster.ask('n1', 'replica', 'stand')
   cluster.run(550)
   cluster.fault({ kind: 'crash', nodes: ['n1'] })
-  trace.note('n1', 'crashes')
   trace.runUntil(({ event }) => event.kind === 'entry')
   return trace.finish({
     title: 'The Raft leader crashes, and a follower wins the next term',
     since: 500,
+    faultLabel: 'crashes',
     labelMessage: ([, kind, term, length, , , entryTerm]) => {
       if (kind === 'has') return `has ${length}, term ${term}`
       if (kind !== 'append') return `${kind} term ${term}`
@@ -85,21 +87,20 @@ function traceContestedBallot(): Sequence {
   const trace = new Trace(3, 1, (start) => ({ ballot: new Ballot(start) }))
   const { cluster } = trace
   const nameRing = (encoded: string): string =>
-    namesOf(ringFrom(trace.withNames(encoded)).members).includes('n1') ? 'A' : 'B'
-  const propose = (node: string, ring: string): void => {
-    trace.note(node, `proposes ring ${ring}`)
+    namesOf(ringFrom(withNames(encoded, cluster)).members).includes('n1') ? 'A' : 'B'
+  const propose = (node: string): void =>
     cluster.ask(node, 'ballot', 'change', [node, 'n2'].map(cluster.addressOf).join(','))
-  }
   cluster.fault({ kind: 'cut', from: ['n1'], to: ['n3'], span: 55 })
-  propose('n1', 'A')
+  propose('n1')
   cluster.run(25)
   cluster.fault({ kind: 'cut', from: ['n2'], to: ['n1'], span: 25 })
   cluster.run(15)
-  propose('n3', 'B')
+  propose('n3')
   trace.runUntil(({ event }) => event.kind === 'ring')
   return trace.finish({
     title: 'n3 wants ring B, but learns that ring A was accepted, and completes that',
     since: 0,
+    labelCommand: (node) => `proposes ring ${node === 'n1' ? 'A' : 'B'}`,
     labelMessage: ([, kind, epochOrRing = '', ballot, first, second]) => {
       if (kind === 'ring') return `ring ${nameRing(epochOrRing)}`
       if (second !== undefined) return `${kind} ${ballot}, ${nameRing(second)} in ${first}`
@@ -116,11 +117,11 @@ function traceLeaseTakeover(): Sequence {
   const since = cluster.now
   cluster.run(700)
   cluster.fault({ kind: 'partition', sides: [[leader]], span: FOREVER_MS })
-  trace.note(leader, 'is partitioned')
   trace.runUntil(({ event }) => event.kind === 'leads')
   return trace.finish({
     title: 'A partitioned leader steps down before its voters elect a successor',
     since,
+    faultLabel: 'is partitioned',
     labelMessage: ([, kind, , token]) => {
       if (kind === 'free') return `free, highest ${token}`
       return kind === 'free?' || kind === 'yes' ? kind : `${kind} token ${token}`
