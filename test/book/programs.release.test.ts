@@ -25,7 +25,7 @@ import * as stages from '../../book/course/solution/stages.ts'
 import { assertDefined } from '../../src/base/assert.ts'
 import { Random } from '../../src/base/random.ts'
 import { findFailedChecks, getChapter } from './chapters.ts'
-import { isInstalled } from './reader.ts'
+import { hasJava, isInstalled } from './reader.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-programs-'))
 afterAll(() => {
@@ -326,23 +326,28 @@ test('the trace of a failing run shows node names, even for URL-encoded addresse
     firstCheckOnly,
     [firstCheckOnly],
     createSinglePartSubject('facts', Greeting),
-    {
-      show: true,
+    { show: {} },
+  )
+  expect(lines.join('\n')).toMatch(/facts (n\d+) \1\b/)
+})
+
+for (const { language, run, isAvailable } of [
+  {
+    language: 'python',
+    run: 'python3 heartbeat.py',
+    isAvailable: isInstalled('python3 --version', 7),
+  },
+  { language: 'java', run: 'java Heartbeat.java', isAvailable: hasJava() },
+]) {
+  const testIfAvailable = isAvailable ? test : test.skip
+  testIfAvailable(
+    `the appendix's module in ${language} passes the checks of chapter 12`,
+    async () => {
+      const recipe = { folder: `book/course/${language}`, run }
+      const subject = createSinglePartSubject('heartbeat', program(recipe))
+      expect(unseeded(subject)).toBeUndefined()
+      const checks = getChapter(12).checks.filter(({ until }) => until === undefined)
+      expect(await findFailedChecks(subject, checks)).toEqual([])
     },
   )
-  expect(lines.at(-1)).toMatch(/facts (n\d+) \1\b/)
-})
-
-const describeWithPython = isInstalled('python3 --version', 7) ? describe : describe.skip
-
-describeWithPython('the part in Python of the appendix', () => {
-  test('passes the checks of chapter 12', async () => {
-    const run = 'python3 heartbeat.py'
-    const subject = createSinglePartSubject(
-      'heartbeat',
-      program({ folder: 'book/course/python', run }),
-    )
-    const checks = getChapter(12).checks.filter(({ until }) => until === undefined)
-    expect(await findFailedChecks(subject, checks)).toEqual([])
-  })
-})
+}

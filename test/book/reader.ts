@@ -17,6 +17,12 @@ export function hasRust(): boolean {
   return isInstalled('cargo --version', 100)
 }
 
+/** Only a JDK, not a runtime alone, can run a source file. */
+export function hasJava(): boolean {
+  const { stdout } = spawnSync('javac --version', { shell: true, encoding: 'utf8' })
+  return Number(/\d+/.exec(stdout)?.[0]) >= 25
+}
+
 /**
  * Configures Cargo for the projects in and below a folder. A test neither debugs its programs nor
  * builds them twice, and the data for both doubles the time of a build.
