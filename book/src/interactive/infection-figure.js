@@ -823,6 +823,10 @@
       if (input !== void 0 && isDatagram(input)) this.datagramsInBacklog--;
       return input;
     }
+    /** Whether the backlog holds the message with this very array. */
+    isInBacklog(bytes) {
+      return this.backlog.some((input) => input.kind === "message" && input.bytes === bytes);
+    }
     get hasBacklog() {
       return this.backlog.length > 0;
     }
@@ -1222,6 +1226,8 @@
     passes = () => true;
     /** Called for every message that is sent. */
     onSent;
+    /** Called for every delivery of a datagram that is scheduled: twice for a duplicated one. */
+    onScheduled;
     /** When the last of the datagrams that have been sent so far arrives. */
     lastArrivalAt = 0;
     links;
@@ -1295,6 +1301,7 @@
     }
     deliverDatagram(at2, to, from, bytes) {
       if (at2 > this.lastArrivalAt) this.lastArrivalAt = at2;
+      this.onScheduled?.(at2 / 1e3, bytes);
       this.scheduler.deliver(at2, "datagram", to, from, bytes);
     }
     sendFrame(from, to, bytes, now, hold) {
