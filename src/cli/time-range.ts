@@ -1,69 +1,100 @@
-/** Reads `--since` and `--until` as people type them. A time without a zone is local to the command. */
+/**
+ * Reads `--since` and `--until` as people type them. A time without a zone is local to the command,
+ * and the range includes the whole second, minute or day that ends it.
+ */
+import type { Millis } from '../base/machine.ts'
 import { escapeText } from '../base/text/escape-text.ts'
+import {
+  DAY_MS,
+  DEFAULT_SPAN_MS,
+  parseAge,
+  parseWrittenTime,
+  type WrittenTime,
+} from '../client/time-text.ts'
 import { usageError } from './failure.ts'
 
-export const TIME_FORMS = 'a time of day (03:10), an age (90s, 30m, 2h, 7d), or ISO 8601'
-
-const MILLIS_BY_UNIT = new Map([
-  ['s', 1000],
-  ['m', 60_000],
-  ['min', 60_000],
-  ['h', 3_600_000],
-  ['d', 86_400_000],
-])
-const AGE_TERM = /(\d+(?:\.\d+)?) ?(min|[smhd]) ?/g
-const TIME_OF_DAY = /^([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?$/
-const ISO_TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|[+-]\d\d:?\d\d)?)?$/i
+const TIME_FORMS = 'a time of day (03:10), an age (90s, 30m, 2h, 7d), or ISO 8601'
 
 interface TimeRangeOptions {
   readonly since?: string | undefined
   readonly until?: string | undefined
 }
 
+interface RangeEnd {
+  /** By the command's clock. */
+  readonly time: number
+  /** Set if it was given as one. */
+  readonly age?: Millis
+  /** Otherwise, the start of the second, minute or day that was given. */
+  readonly unitStart?: number
+}
+
 /**
  * A time of day is its last occurrence, except that `until` is never before `since`.
- * @returns the given ends in ISO 8601
+ * @returns the given ends for the API: `forAgent` leaves ages to its clock, and `exact` does not
  * @throws {CommandFailure} if a time is invalid, or the range is empty
  */
-export function resolveTimeRange(given: TimeRangeOptions, now: number): TimeRangeOptions {
-  const since = given.since === undefined ? undefined : parseTime('--since', given.since, now, 0)
+export function resolveTimeRange(given: TimeRangeOptions, now: number) {
+  const since = given.since === undefined ? undefined : parseEnd('since', given.since, now, 0)
   const until =
-    given.until === undefined ? undefined : parseTime('--until', given.until, now, since ?? 0)
-  if (since !== undefined && since > (until ?? now))
+    given.until === undefined ? undefined : parseEnd('until', given.until, now, since?.time ?? 0)
+  // Only the agent can compare an age with a time.
+  const isComparable = !until || (since?.age === undefined) === (until.age === undefined)
+  if (since && isComparable && since.time > (until?.time ?? now))
     throw usageError(`--since is ${until === undefined ? 'in the future' : 'after --until'}.`)
-  const format = (time?: number) => (time === undefined ? time : new Date(time).toISOString())
-  return { since: format(since), until: format(until) }
-}
-
-function parseTime(flag: string, given: string, now: number, notBefore: number): number {
-  const text = given.trim()
-  const time = parseAge(text, now) ?? parseTimeOfDay(text, now, notBefore) ?? parseIsoTime(text)
-  if (Number.isNaN(time))
-    throw usageError(`${flag} ${escapeText(given)} is not a time. Expected ${TIME_FORMS}.`)
-  return Math.max(0, time)
-}
-
-function parseAge(text: string, now: number): number | undefined {
-  if (text === '' || text.replaceAll(AGE_TERM, '') !== '') return undefined
-  return text
-    .matchAll(AGE_TERM)
-    .reduce((time, [, n, unit = '']) => time - Number(n) * (MILLIS_BY_UNIT.get(unit) ?? 0), now)
-}
-
-function parseTimeOfDay(text: string, now: number, notBefore: number): number | undefined {
-  const [, hours, minutes, seconds = 0] = TIME_OF_DAY.exec(text) ?? []
-  if (hours === undefined) return undefined
-  const onDay = (offset: number): number => {
-    const date = new Date(now)
-    date.setDate(date.getDate() + offset)
-    return date.setHours(Number(hours), Number(minutes), Number(seconds), 0)
+  const formatExact = (end?: RangeEnd) => end && new Date(end.time).toISOString()
+  const format = (end?: RangeEnd) => (end?.age === undefined ? formatExact(end) : `${end.age}ms`)
+  const start = since ?? findDefaultStart(until)
+  return {
+    forAgent: { since: format(start), until: format(until) },
+    exact: { since: formatExact(start), until: formatExact(until) },
   }
-  return onDay(0) <= now || onDay(-1) < notBefore ? onDay(0) : onDay(-1)
 }
 
-/** @returns NaN if the text is invalid. `Date` would read February 30 as a day in March */
-function parseIsoTime(text: string): number {
-  const [, day = '', time = '00:00', zone = ''] = ISO_TIME.exec(text) ?? []
-  const isRealDay = new Date(day).getUTCDate() === Number(day.slice(-2))
-  return isRealDay ? Date.parse(`${day}T${time}${zone.toUpperCase()}`) : NaN
+/** The agent's default would leave out most of a day that ends the range. */
+function findDefaultStart(until: RangeEnd | undefined): RangeEnd | undefined {
+  if (until?.unitStart === undefined) return undefined
+  return { time: Math.max(0, until.unitStart - DEFAULT_SPAN_MS) }
+}
+
+function parseEnd(
+  end: keyof TimeRangeOptions,
+  given: string,
+  now: number,
+  notBefore: number,
+): RangeEnd {
+  const text = given.trim()
+  const parsedAge = parseAge(text)
+  if (parsedAge !== undefined) {
+    const age = Math.round(Math.min(parsedAge, now))
+    return { time: Math.max(0, now - age), age }
+  }
+  const written = parseWrittenTime(text)
+  if (written === undefined)
+    throw usageError(`--${end} ${escapeText(given)} is not a time. Expected ${TIME_FORMS}.`)
+  const onDay = (midnight: number) => findInstants({ ...written, start: midnight + written.start })
+  const midnight = Math.floor((now + (written.offset ?? getLocalOffset(now))) / DAY_MS) * DAY_MS
+  const today = onDay(midnight)
+  const yesterday = onDay(midnight - DAY_MS)
+  const latest = today.since <= now || yesterday.until < notBefore ? today : yesterday
+  const unit = written.hasDate ? onDay(0) : latest
+  return { time: Math.max(0, unit[end]), unitStart: unit.since }
+}
+
+/** Returns its first and last millisecond. A local time that occurs twice includes both occurrences. */
+function findInstants({ start, length, offset }: WrittenTime): { since: number; until: number } {
+  const list = (reading: number) => (offset === undefined ? listLocal(reading) : [reading - offset])
+  return { since: Math.min(...list(start)), until: Math.max(...list(start + length - 1)) }
+}
+
+/** Returns when the local clock shows a reading. One that it skips has the offset from before. */
+function listLocal(reading: number): number[] {
+  const before = reading - getLocalOffset(reading - DAY_MS)
+  const after = reading - getLocalOffset(reading + DAY_MS)
+  const times = [before, after].filter((time) => time + getLocalOffset(time) === reading)
+  return times.length === 0 ? [before] : times
+}
+
+function getLocalOffset(time: number): Millis {
+  return -new Date(time).getTimezoneOffset() * 60_000
 }

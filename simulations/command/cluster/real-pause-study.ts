@@ -43,7 +43,7 @@ export class RealPauseStudy {
     settings: ProtocolSettings,
     context: CommandContext,
   ): Promise<RealPauseStudy> {
-    const { data } = await fetchHistory({ ...request, only: 'pauses' }, context)
+    const { data } = await fetchHistory(request, context)
     return new RealPauseStudy(data, survey, settings, context)
   }
 

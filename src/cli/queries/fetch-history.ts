@@ -2,6 +2,7 @@
 import { callAgentWithBody } from '../client/api.ts'
 import { resolveTargetUrl } from '../client/target.ts'
 import type { CommandContext } from '../command-context.ts'
+import { CommandFailure } from '../failure.ts'
 import { resolveTimeRange } from '../time-range.ts'
 
 /** The agent asks others for up to half a minute, and may have to finish earlier requests first. */
@@ -13,13 +14,18 @@ interface HistoryRequest {
   /** As the user typed them. */
   readonly since?: string | undefined
   readonly until?: string | undefined
-  readonly only?: 'pauses'
 }
 
 /** @throws {CommandFailure} if a time is invalid, or the agent cannot be asked */
-export function fetchHistory(request: HistoryRequest, context: CommandContext) {
-  const { api, node, only } = request
-  const input = { node, only, ...resolveTimeRange(request, context.wallTime()) }
+export async function fetchHistory(request: HistoryRequest, context: CommandContext) {
+  const { api, node } = request
+  const { forAgent, exact } = resolveTimeRange(request, context.wallTime())
   const url = resolveTargetUrl(api, context)
-  return callAgentWithBody(url, 'GET /v1/history', input, { timeoutMs: TIMEOUT_MS })
+  const ask = (range: typeof exact) =>
+    callAgentWithBody(url, 'GET /v1/history', { node, ...range }, { timeoutMs: TIMEOUT_MS })
+  return ask(forAgent).catch((error: unknown) => {
+    // An agent of 0.14.0 takes no age.
+    if (error instanceof CommandFailure && error.code === 'history.range') return ask(exact)
+    throw error
+  })
 }

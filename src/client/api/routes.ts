@@ -18,7 +18,6 @@ import {
   datacenterRemovalSchema,
   changeSchemas as changes,
 } from './change-schemas.ts'
-import { timestamp } from './common-schemas.ts'
 import { databaseSchemas as databases } from './database-schemas.ts'
 import { described } from './described.ts'
 import { event } from './event.ts'
@@ -33,7 +32,7 @@ const digits = v.pipe(v.string(), v.digits())
 const text = (description: string) => described(v.optional(v.string()), description)
 const number = (description: string) => described(v.optional(digits), description)
 const instant = (description: string) =>
-  described(v.optional(timestamp), `${description} In ISO 8601, with seconds and a zone.`)
+  text(`${description} An instant in ISO 8601 with a zone, or an age such as \`90m\`.`)
 const flag = (description: string) =>
   described(v.optional(v.picklist(['true', 'false'])), description)
 

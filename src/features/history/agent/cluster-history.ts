@@ -1,6 +1,6 @@
 /** `GET /v1/history`: collects the histories of all agents, and merges them on this agent's clock. */
 import { errorResponse } from '../../../agent/api/error-response.ts'
-import type { HttpResponse } from '../../../agent/api/http-response.ts'
+import { HttpResponse } from '../../../agent/api/http-response.ts'
 import { listKnownNodes } from '../../../operations/resolve-node.ts'
 import { formatIsoTime } from '../../../agent/events/iso-time.ts'
 import type { AgentSources } from '../../../agent/feature.ts'
@@ -16,8 +16,8 @@ import { mergeTimeline, type Observation, type TimelineItem } from '../core/time
 import { AnswerGaps, limitItems } from './answer-gaps.ts'
 import { listPeers, surveyMembers, type SurveyHost } from './member-survey.ts'
 import * as messages from './messages.ts'
+import { resolveRange } from './query-range.ts'
 
-const DEFAULT_SPAN_MS: Millis = 3_600_000
 /** The bytes of entries that all other agents together may send. */
 export const TOTAL_BUDGET_BYTES = 8 * 1024 * 1024
 /** No agent is asked later than this. */
@@ -48,15 +48,9 @@ export async function collectHistory(
   { host, sources, readLocal, isCancelled }: ClusterHistoryDeps,
 ): Promise<HistoryResponse | HttpResponse> {
   const { clock } = host
-  const until = query.until === undefined ? clock.wall() : Date.parse(query.until)
-  const since = query.since === undefined ? until - DEFAULT_SPAN_MS : Date.parse(query.since)
-  if (!(since >= 0 && since <= until))
-    return errorResponse(
-      400,
-      'history.range',
-      'The start of the range must be after 1970, and not after its end.',
-      'Give `since` and `until` in ISO 8601, such as 2026-03-01T03:10:00Z.',
-    )
+  const range = resolveRange(query, clock.wall())
+  if (range instanceof HttpResponse) return range
+  const { since, until } = range
   const { isKnown, ...selection } = selectNode(query.node, sources)
   const topics = query.only === 'pauses' ? (['stalls', 'members', 'flapping'] as const) : TOPICS
   const filter: HistoryFilter = { since, until, topics, ...selection }

@@ -28,7 +28,8 @@ function addHistoryCommand(program: Command, context: CommandContext): void {
 
 const HISTORY_NOTES = `
 TIME is a time of day (03:10), an age (90s, 30m, 2h, 7d), or ISO 8601. Without a zone, it is in
-the time zone of this command, like the output. What several agents recorded is one line.
+the time zone of this command, like the output. The range includes the whole second, minute or
+day that ends it. What several agents recorded is one line.
 
 The settings historyEpochs and historyBytes mean something else: they limit the past ring records,
 and have no effect on this history.
