@@ -57,7 +57,8 @@ export async function writeConvergenceReport(
   const hasFailed = probes.some(({ converged }) => converged === false)
   const describe = (curve: readonly InformedSample[], share: number): string => {
     const reached = curve.find(({ fraction }) => fraction >= share - 1e-9)
-    return reached === undefined ? 'never' : `after ${formatMillis(reached.ms)}`
+    if (reached !== undefined) return `after ${formatMillis(reached.ms)}`
+    return curve === measured && members.some(({ why }) => why) ? 'at an unknown time' : 'never'
   }
   const head = {
     title: 'Convergence',
@@ -65,7 +66,7 @@ export async function writeConvergenceReport(
     answer: [
       `Half of the members had a probe ${describe(measured, 0.5)}, and in the simulation ${describe(simulated, 0.5)}.`,
       `All had it ${describe(measured, 1)}, and in the simulation ${describe(simulated, 1)}.`,
-      ...(hasFailed ? ['The cluster has not converged: a member is unreached, or differs.'] : []),
+      ...(hasFailed ? ['The cluster has not converged: a member is unreached or differs, or no majority agrees.'] : []),
     ],
     tone: hasFailed ? 'bad' : 'ok',
   } as const

@@ -133,7 +133,7 @@ const measurement = v.looseObject({
   name: nodeName,
   hostId,
   dc: datacenter,
-  millis: described(v.nullable(v.number()), 'When it got the probe. Null if it did not.'),
+  millis: described(v.nullable(v.number()), 'When it got the probe. Null if it did not, or with `why` if that is unknown.'),
   uncertainty: described(
     v.nullable(v.number()),
     'The most by which `millis` can be wrong: half the round trip of the report.',
@@ -147,14 +147,19 @@ const measurement = v.looseObject({
     v.nullable(count),
     'How many agents it takes for running, apart from application hosts.',
   ),
-  why: described(v.optional(v.string()), 'Set if it is up, but sent no report.'),
+  why: described(v.optional(v.string()), 'Set if it is up, but could not be asked.'),
 })
 
 const convergence = v.looseObject({
   origin: described(v.string(), 'The name of the agent that published the probe.'),
   converged: described(
     v.nullable(v.boolean()),
-    'Whether all `members` got the probe, and none differs. Null if there are none.',
+    'Whether all `members` got the probe, none differs, and `agreeing` is a majority of `total`. Null if this agent is that majority, and measured nobody.',
+  ),
+  agreeing: described(v.optional(count), 'How many of `total` agree, with the responding agent.'),
+  total: described(
+    v.optional(count),
+    "The ring's members, or without a ring the known agents, apart from application hosts.",
   ),
   medianMs: described(v.nullable(v.number()), 'When half of them had the probe, if they did.'),
   slowestMs: described(v.nullable(v.number()), 'When all of them had it, if they did.'),

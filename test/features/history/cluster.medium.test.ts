@@ -275,7 +275,26 @@ test('the report has both curves, and a simulation replays a pause from the hist
   })
 })
 
-test('down and older members are unmeasured, and fail nothing', async () => {
+test('an interrupted series prints the result of its finished probes, and fails', async () => {
+  const n1 = await start('n1')
+  const context = new FakeContext()
+  const running = runCli(['convergence', '--count', '9', '--api', n1.api], context)
+  await until(() => context.out.text !== '')
+  const before = context.out.text
+  context.interrupt()
+  expect(await running).toBe(1)
+  expect(context.out.text.slice(before.length)).toContain('n1')
+})
+
+test('a member that is down fails nothing while the others are a majority', async () => {
+  const [n1, n2, n3] = await startThree()
+  await n3.stop('drain')
+  await until(() => countUp(n1) === 2 && countUp(n2) === 2)
+  const expected = { converged: true, agreeing: 2, total: 3, unmeasured: [{ code: 'down' }] }
+  expect(await probe(n1, '--timeout', '120')).toMatchObject({ code: 0, probes: [expected] })
+})
+
+test('down and older members are unmeasured, and leave no majority', async () => {
   const n1 = await start('n1')
   const n2 = await start('n2', { seeds: [n1.address] })
   await until(() => countUp(n1) === 2 && countUp(n2) === 2)
@@ -286,7 +305,7 @@ test('down and older members are unmeasured, and fail nothing', async () => {
     { name: 'n2', code: 'down' },
     { name: 'odd', code: 'older' },
   ]
-  expect(await probe(n1)).toMatchObject({ code: 0, probes: [{ converged: null, unmeasured }] })
+  expect(await probe(n1)).toMatchObject({ code: 1, probes: [{ converged: false, agreeing: 1, total: 3, unmeasured }] })
   expect(await readHistory(n1)).toMatchObject({ agents: 1, missing: unmeasured })
 })
 
@@ -294,7 +313,7 @@ test.each<{ change: Partial<messages.ProbeReport>; code: number; expected: objec
   { change: { ageMicros: null }, code: 1, expected: { members: [{ millis: null }] } },
   { change: { membersDigest: 1 }, code: 1, expected: { members: [{ differs: ['members'] }] } },
   { change: { ringDigest: 'other' }, code: 1, expected: { members: [{ differs: ['ring'] }] } },
-  { change: { generation: 1 }, code: 0, expected: { unmeasured: [{ code: 'restarted' }] } },
+  { change: { generation: 1 }, code: 1, expected: { unmeasured: [{ code: 'restarted' }] } },
 ])('a member that reports $change gives the status $code', async ({ change, code, expected }) => {
   const n1 = await start('n1', { expect: 1 })
   await untilRing(n1)
@@ -317,7 +336,7 @@ test('a member that is up but sends no report fails the probe', async () => {
   await startReporter(n1, () => {
     throw new Error('broken')
   })
-  const expected = { members: [{ millis: null }], unmeasured: [] }
+  const expected = { members: [{ millis: null, why: expect.any(String) }], unmeasured: [] }
   expect(await probe(n1, '--timeout', '1')).toMatchObject({ code: 1, probes: [expected] })
 })
 

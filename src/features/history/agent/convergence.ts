@@ -15,6 +15,7 @@ import type { ConvergenceResponse } from '../../../client/api/history-schemas.ts
 import { findRingMember } from '../../../cluster/record/record.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import type { MemberView } from '../../../gossip/view.ts'
+import { judgeAgreement, listCountedMembers } from '../core/agreement.ts'
 import { describeAbsence, listPeers, surveyMembers } from './member-survey.ts'
 import type { AbsentMember, MemberCall } from './member-survey.ts'
 import { PROBE_METHOD, probeRequest, probeResponse, type ProbeReport } from './messages.ts'
@@ -46,7 +47,9 @@ export class ConvergenceProbe {
   ): Promise<ConvergenceResponse | HttpResponse> {
     const { host } = this
     const { clock, scope, configuration } = host
-    const { peers, absent } = listPeers(host, host.sources.view())
+    const view = host.sources.view()
+    const { peers, absent } = listPeers(host, view)
+    const counted = listCountedMembers(host.node.record?.record, view.members)
     this.publishedAt = clock.now()
     const rejection = host.publish(PROBE_METADATA_KEY, Buffer.from(this.id))
     if (rejection !== undefined)
@@ -66,7 +69,7 @@ export class ConvergenceProbe {
     }
     if (scope.isClosed)
       return errorResponse(503, 'agent.stopping', 'The agent is stopping.', 'Ask another agent.')
-    return this.summarize(peers, absent)
+    return this.summarize(peers, absent, counted)
   }
 
   /** The first call opens the connection, so that the second one takes a single round trip. */
@@ -122,7 +125,7 @@ export class ConvergenceProbe {
     return absence === undefined || !isExcused(member, absence)
   }
 
-  private summarize(peers: readonly MemberView[], skipped: AbsentMember[]): ConvergenceResponse {
+  private summarize(peers: readonly MemberView[], skipped: readonly AbsentMember[], counted: readonly HostId[]): ConvergenceResponse {
     const unmeasured = [...skipped]
     const members: Measurement[] = []
     for (const peer of peers) {
@@ -130,19 +133,19 @@ export class ConvergenceProbe {
       const absence = this.absent.get(hostId)
       const nothing = { millis: null, uncertainty: null, differs: [], epoch: null, members: null }
       if (absence !== undefined && isExcused(peer, absence)) unmeasured.push(absence)
-      else
-        members.push(
-          this.measured.get(hostId) ?? { name, hostId, dc, ...nothing, why: absence?.why },
-        )
+      else {
+        const last = this.measured.get(hostId) ?? { name, hostId, dc, ...nothing }
+        // The probe may have arrived after the member's last report.
+        members.push(last.millis === null && absence ? { ...last, why: absence.why } : last)
+      }
     }
     members.sort(
       (a, b) => (a.millis ?? Infinity) - (b.millis ?? Infinity) || compareNatural(a.name, b.name),
     )
     const own = this.receiver.report(this.host.node.self, this.id)
-    const isConverged = members.every(({ millis, differs }) => millis !== null && !differs.length)
     return {
       origin: this.host.sources.journal.localNode.name,
-      converged: members.length === 0 ? null : isConverged,
+      ...judgeAgreement(this.host.node.self, counted, members),
       medianMs: members[Math.ceil(members.length / 2) - 1]?.millis ?? null,
       slowestMs: members.at(-1)?.millis ?? null,
       epoch: own.ringDigest === '' ? null : own.epoch,

@@ -7,6 +7,7 @@ import { formatNameList } from '../../../cli/layout/names.ts'
 import { formatTable } from '../../../cli/layout/table.ts'
 import { formatMillis } from '../../../cli/layout/time.ts'
 import type { ConvergenceResponse } from '../../../client/api/history-schemas.ts'
+import { lacksMajority } from '../core/agreement.ts'
 
 type Measurement = ConvergenceResponse['members'][number]
 
@@ -25,7 +26,10 @@ export function formatConvergence(probes: readonly ConvergenceResponse[]): strin
       measured.has(hostId) ? 'Unmeasured in some probes' : 'Unmeasured',
     ),
   ].map(([label, members]) => `${label}: ${formatAbsentMembers(members)}.`)
-  if (all.length === 0) return [`${last.origin} has no other member to measure.`, ...notes]
+  if (all.length === 0) {
+    const verdict = probes.some(({ converged }) => converged === false) ? describeVerdict(probes) : []
+    return [`${last.origin} could measure no other member.`, ...notes, ...verdict]
+  }
   const byMember = [...Map.groupBy(all, ({ hostId }) => hostId).values()]
     .map(sortByTime)
     .sort((a, b) => compareTimes(getMedian(a), getMedian(b)))
@@ -33,29 +37,43 @@ export function formatConvergence(probes: readonly ConvergenceResponse[]): strin
   const table = formatTable([
     ['Node', 'Datacenter', ...(isRepeated ? ['Median', 'Slowest'] : ['Arrived']), 'Uncertainty'],
     ...byMember.map((sorted) => {
-      const { name, dc, millis, uncertainty } = getMedian(sorted)
-      const slowest = isRepeated ? [formatArrival(at(sorted, sorted.length - 1).millis)] : []
+      const median = getMedian(sorted)
+      const { name, dc, uncertainty } = median
+      const slowest = isRepeated ? [formatArrival(at(sorted, sorted.length - 1))] : []
       const error = uncertainty === null ? '' : `±${formatMillis(uncertainty)}`
-      return [name, dc, formatArrival(millis), ...slowest, error]
+      return [name, dc, formatArrival(median), ...slowest, error]
     }),
   ])
-  const problems = describeProblems(probes)
   const sent = `${formatCount(probes.length, 'probe')} from ${last.origin}`
   return [
     ...table,
     '',
     `${sent} to ${formatCount(byMember.length, 'member')}: ${describeSpread(all)}.`,
     ...notes,
-    ...(problems.length === 0
-      ? [`Converged: they have the same members${last.epoch === null ? '' : ' and the same ring'}.`]
-      : [...problems, renderMessage(msg`Not converged. Run ${command('doctor')}.`)]),
+    ...describeProblems(probes),
+    ...describeVerdict(probes),
   ]
+}
+
+/** The count is that of the probe in which the fewest agreed. An agent of 0.14.0 sends none. */
+function describeVerdict(probes: readonly ConvergenceResponse[]): string[] {
+  const failed = probes.filter(({ converged }) => converged === false)
+  const candidates = failed.length > 0 ? failed : probes
+  const worst = candidates.reduce((a, b) => ((b.agreeing ?? 0) < (a.agreeing ?? 0) ? b : a))
+  const { agreeing = 0, total = 0, epoch } = worst
+  const isPartial = total > 0 && (agreeing < total || probes.some((it) => it.unmeasured.length > 0))
+  const among = `among ${agreeing} of ${formatCount(total, epoch === null ? 'agent' : 'ring member')}`
+  const same = `they have the same members${epoch === null ? '' : ' and the same ring'}`
+  if (failed.length === 0) return [`Converged${isPartial ? ` ${among}` : ''}: ${same}.`]
+  const majority = lacksMajority({ agreeing, total }) ? ', which is no majority' : ''
+  const why = isPartial ? `: there is agreement ${among}${majority}` : ''
+  return [renderMessage(msg`Not converged${why}. Run ${command('doctor')}.`)]
 }
 
 function describeSpread(members: readonly Measurement[]): string {
   const sorted = sortByTime(members)
-  const { name, millis } = at(sorted, sorted.length - 1)
-  return `median ${formatArrival(getMedian(sorted).millis)}, slowest ${formatArrival(millis)} (${name})`
+  const slowest = at(sorted, sorted.length - 1)
+  return `median ${formatArrival(getMedian(sorted))}, slowest ${formatArrival(slowest)} (${slowest.name})`
 }
 
 function describeProblems(probes: readonly ConvergenceResponse[]): string[] {
@@ -63,7 +81,7 @@ function describeProblems(probes: readonly ConvergenceResponse[]): string[] {
     members.flatMap((member) => {
       const { name, millis, why, differs } = member
       const labels = [
-        why !== undefined && 'Up, but sent no report',
+        why !== undefined && 'Up, but could not be asked',
         why === undefined && millis === null && 'Never got the probe',
         differs.includes('members') &&
           `Other members (${member.members} running; ${origin} has ${memberCount})`,
@@ -78,8 +96,10 @@ function describeProblems(probes: readonly ConvergenceResponse[]): string[] {
   )
 }
 
-const formatArrival = (millis: number | null): string =>
-  millis === null ? 'never' : formatMillis(millis)
+function formatArrival({ millis, why }: Measurement): string {
+  if (millis !== null) return formatMillis(millis)
+  return why === undefined ? 'never' : 'unknown'
+}
 
 const compareTimes = (a: Measurement, b: Measurement): number =>
   (a.millis ?? Number.MAX_VALUE) - (b.millis ?? Number.MAX_VALUE)

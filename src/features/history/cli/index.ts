@@ -59,7 +59,8 @@ function addConvergenceCommand(program: Command, context: CommandContext): void 
 const CONVERGENCE_NOTES = `
 The agent publishes a probe by ordinary gossip, and then asks each member when it arrived. The exit
 status is 1 if a member did not get it, or still has other members or another ring at the timeout.
-Members that are down, run an older version or only gossip are unmeasured, and fail nothing.
+Members that are down or only gossip are unmeasured, and it is also 1 unless those that agree are a
+majority of the ring's members, or without a ring of the known agents.
 
 Examples:
   murmur convergence
