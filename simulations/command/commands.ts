@@ -129,7 +129,7 @@ function addClusterCommand(simulate: Command, context: CommandContext): void {
     .addOption(
       new Option(
         '--since <TIME>',
-        "also replay the pauses in the cluster's history since then, such as 30d",
+        "also replay the silences in the cluster's history since then, such as 30d",
       ).conflicts(['csv', 'measure', 'allMeasures']),
     )
     .addHelpText('after', CLUSTER_HELP)

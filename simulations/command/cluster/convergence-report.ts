@@ -66,7 +66,11 @@ export async function writeConvergenceReport(
     answer: [
       `Half of the members had a probe ${describe(measured, 0.5)}, and in the simulation ${describe(simulated, 0.5)}.`,
       `All had it ${describe(measured, 1)}, and in the simulation ${describe(simulated, 1)}.`,
-      ...(hasFailed ? ['The cluster has not converged: a member is unreached or differs, or no majority agrees.'] : []),
+      ...(hasFailed
+        ? [
+            'The cluster has not converged: a member is unreached or differs, or no majority agrees.',
+          ]
+        : []),
     ],
     tone: hasFailed ? 'bad' : 'ok',
   } as const

@@ -19,8 +19,8 @@ import { simulateFile } from '../simulation.ts'
 import { parseSeeds, singleSeed } from '../sweep/seeds.ts'
 import { formatParagraph } from '../text-layout.ts'
 import { isSameModel, modelCluster } from './model.ts'
-import { RealPauseStudy } from './real-pause-study.ts'
-import { formatApplySteps, formatTradeOff, type PresentSettings } from './trade-off.ts'
+import { SilenceStudy } from './silence-study.ts'
+import { formatApplyExample, formatTradeOff, type PresentSettings } from './trade-off.ts'
 
 const DEFAULT_SEEDS = parseSeeds('1-10')
 const FILE_NAME = 'cluster.yaml'
@@ -36,10 +36,13 @@ export async function simulateCluster(
   const model = modelCluster(survey, nodes?.[0])
   const { profile, ...changed } = survey.settings
   const settings = createGossipSettings(profile, changed)
+  const present = Object.fromEntries(
+    Object.entries({ profile, ...settings }).map(([name, value]) => [name, String(value)]),
+  )
   const replay =
     since === undefined
       ? undefined
-      : await RealPauseStudy.fetch({ api, since }, survey, settings, context)
+      : await SilenceStudy.fetch({ api, since }, survey, { settings, present }, context)
   const { text } = model
   const notes = [...model.notes, ...(replay?.notes ?? [])]
   const file = save ?? join(options.data ?? (await createTemporaryFolder()), FILE_NAME)
@@ -50,9 +53,6 @@ export async function simulateCluster(
   else context.out.write(`${introduction.flatMap((note) => formatParagraph(note)).join('\n')}\n\n`)
   if (wasWritten && save !== undefined) warn([`wrote ${escapeText(save)}.`], context)
 
-  const present = Object.fromEntries(
-    Object.entries({ profile, ...settings }).map(([name, value]) => [name, String(value)]),
-  )
   const set = [
     ...(options.profile === undefined ? [] : [`profile=${options.profile}`]),
     ...(options.set ?? []),
@@ -71,8 +71,8 @@ export async function simulateCluster(
     },
     context,
     (groups) => ({
-      tables: formatTradeOff(groups, present, context, replay?.describeRow),
-      advice: formatApplySteps(groups, present, named, survey.isTunable, context),
+      tables: formatTradeOff(groups, present, context, replay),
+      advice: formatApplyExample(groups, present, named, survey.isTunable, context),
     }),
     replay?.run,
   )

@@ -1,4 +1,4 @@
-/** The output of `murmur simulate cluster`: one row for each choice of settings, and how to apply it. */
+/** The output of `murmur simulate cluster`: one row for each choice of settings, and how to apply one. */
 import { command, msg, renderMessage } from '../../../src/base/text/message.ts'
 import { flagName } from '../../../src/base/settings/settings.ts'
 import { createColours, type CommandContext } from '../../../src/cli/command-context.ts'
@@ -36,14 +36,20 @@ const LEGEND = [
   ],
 ] as const
 
-const REPLAY_LEGEND = ['downs', 'how many of the real pauses cause a down, on average'] as const
+const REPLAY_LEGEND = ['downs', 'how many of the real silences cause a down, on average'] as const
 
-/** @param describeReplay gives a row's result of the replay of real pauses, if there was one */
+/** The results of the replay of real silences. */
+export interface ReplayColumn {
+  describeRow(group: RunGroup): string
+  /** Undefined unless the row of the present settings differs much from what happened. */
+  describeMismatch(): string | undefined
+}
+
 export function formatTradeOff(
   groups: readonly RunGroup[],
   present: PresentSettings,
   context: CommandContext,
-  describeReplay?: (group: RunGroup) => string,
+  replay?: ReplayColumn,
 ): string[] {
   const colours = createColours(context)
   const varied = Object.keys(groups[0]?.varied ?? {})
@@ -58,8 +64,7 @@ export function formatTradeOff(
       ...Object.entries(group.varied).map(([name, value]) => formatParameterValue(name, value)),
       ...(hasProtocols ? [group.protocol] : []),
     ]
-    const isPresent =
-      group.protocol === DEFAULT_VARIANT.name && listChanges(group, present).length === 0
+    const isPresent = isPresentRow(group, present)
     return [
       ...(cells.length === 0
         ? ['present']
@@ -69,10 +74,10 @@ export function formatTradeOff(
           ? UNFINISHED
           : formatMeasureValue(group.spreads[name]?.[statistic], getMeasure(name).unit),
       ),
-      ...(describeReplay ? [describeReplay(group)] : []),
+      ...(replay ? [replay.describeRow(group)] : []),
     ]
   })
-  const replayColumns = describeReplay ? [REPLAY_LEGEND] : []
+  const replayColumns = replay ? [REPLAY_LEGEND] : []
   const keys = labels.length === 0 ? ['settings'] : labels
   const legend = [
     ...(labels.length === 0 ? [] : [['*', 'the present settings'] as const]),
@@ -88,58 +93,61 @@ export function formatTradeOff(
     ),
     '',
     ...formatDefinitions(legend).map((line) => colours.dim(line)),
-    ...describeSweepBound(groups).flatMap((text) => ['', ...formatParagraph(text)]),
+    ...[replay?.describeMismatch() ?? [], describeSweepBound(groups)]
+      .flat()
+      .flatMap((text) => ['', ...formatParagraph(text)]),
   ]
 }
 
+export function isPresentRow(
+  row: Pick<RunGroup, 'protocol' | 'varied'>,
+  present: PresentSettings,
+): boolean {
+  return row.protocol === DEFAULT_VARIANT.name && listChanges(row, present).length === 0
+}
+
 /**
+ * Says how to apply the last row that changes something, which has the highest values.
  * @param named the settings that the command line gives
  * @param isTunable whether `config set` takes the settings of the failure detector
  */
-export function formatApplySteps(
+export function formatApplyExample(
   groups: readonly RunGroup[],
   present: PresentSettings,
   named: readonly string[],
   isTunable: boolean,
   { out }: CommandContext,
 ): string[] {
-  const choices = new Map(
-    groups
-      .map((group) => addKeptValues(listChanges(group, present), present, named))
-      .filter((changes) => changes.length > 0)
-      .map((changes) => [changes.map((change) => formatParameter(...change)).join(', '), changes]),
-  )
-  if (choices.size === 0)
+  const changes = groups
+    .map((group) => addKeptValues(listChanges(group, present), present, named))
+    .findLast(({ length }) => length > 0)
+  if (changes === undefined)
     return formatParagraph(
       'To compare other settings, add --set phiThreshold=4,12 or --profile calm,wan.',
     )
-  const steps = [...choices].flatMap(([label, changes]) => {
-    const isLive = ([name]: readonly [string, string]): boolean =>
-      isTunable && isDetectorSetting(name)
-    const flags = changes
-      .filter((change) => !isLive(change))
-      .map(([name, value]) => `${flagName(name)}=${value}`)
-    return [
-      `To apply ${label}:`,
-      ...changes
-        .filter(isLive)
-        .map(
-          (change) =>
-            `  ${renderMessage(msg`${command('config set', ...change)}`, out.style).replaceAll('`', '')}`,
-        ),
-      ...(flags.length === 0
-        ? []
-        : [`  restart every agent, one at a time, with ${flags.join(' ')}`]),
-    ]
-  })
-  const needsRing =
-    !isTunable && [...choices.values()].flat().some(([name]) => isDetectorSetting(name))
+  const { live = [], fixed = [] } = Object.groupBy(changes, ([name]) =>
+    isTunable && isDetectorSetting(name) ? 'live' : 'fixed',
+  )
+  const flags = fixed.map(([name, value]) => `${flagName(name)}=${value}`)
   const note =
     'The failure detector can be tuned without a restart only once the cluster has a ring.'
-  return [...(needsRing ? formatParagraph(note) : []), ...steps]
+  return [
+    ...(fixed.some(([name]) => isDetectorSetting(name)) ? formatParagraph(note) : []),
+    `For example, to apply ${changes.map((change) => formatParameter(...change)).join(', ')}:`,
+    ...live.map(
+      (change) =>
+        `  ${renderMessage(msg`${command('config set', ...change)}`, out.style).replaceAll('`', '')}`,
+    ),
+    ...(flags.length === 0
+      ? []
+      : [`  restart every agent, one at a time, with ${flags.join(' ')}`]),
+  ]
 }
 
-function listChanges({ varied }: RunGroup, present: PresentSettings): [string, string][] {
+function listChanges(
+  { varied }: Pick<RunGroup, 'varied'>,
+  present: PresentSettings,
+): [string, string][] {
   return Object.entries(varied).filter(([name, value]) => value !== (present[name] ?? value))
 }
 

@@ -133,7 +133,10 @@ const measurement = v.looseObject({
   name: nodeName,
   hostId,
   dc: datacenter,
-  millis: described(v.nullable(v.number()), 'When it got the probe. Null if it did not, or with `why` if that is unknown.'),
+  millis: described(
+    v.nullable(v.number()),
+    'When it got the probe. Null if it did not, or with `why` if that is unknown.',
+  ),
   uncertainty: described(
     v.nullable(v.number()),
     'The most by which `millis` can be wrong: half the round trip of the report.',

@@ -305,7 +305,10 @@ test('down and older members are unmeasured, and leave no majority', async () =>
     { name: 'n2', code: 'down' },
     { name: 'odd', code: 'older' },
   ]
-  expect(await probe(n1)).toMatchObject({ code: 1, probes: [{ converged: false, agreeing: 1, total: 3, unmeasured }] })
+  expect(await probe(n1)).toMatchObject({
+    code: 1,
+    probes: [{ converged: false, agreeing: 1, total: 3, unmeasured }],
+  })
   expect(await readHistory(n1)).toMatchObject({ agents: 1, missing: unmeasured })
 })
 

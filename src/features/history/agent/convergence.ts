@@ -125,7 +125,11 @@ export class ConvergenceProbe {
     return absence === undefined || !isExcused(member, absence)
   }
 
-  private summarize(peers: readonly MemberView[], skipped: readonly AbsentMember[], counted: readonly HostId[]): ConvergenceResponse {
+  private summarize(
+    peers: readonly MemberView[],
+    skipped: readonly AbsentMember[],
+    counted: readonly HostId[],
+  ): ConvergenceResponse {
     const unmeasured = [...skipped]
     const members: Measurement[] = []
     for (const peer of peers) {

@@ -27,7 +27,9 @@ export function formatConvergence(probes: readonly ConvergenceResponse[]): strin
     ),
   ].map(([label, members]) => `${label}: ${formatAbsentMembers(members)}.`)
   if (all.length === 0) {
-    const verdict = probes.some(({ converged }) => converged === false) ? describeVerdict(probes) : []
+    const verdict = probes.some(({ converged }) => converged === false)
+      ? describeVerdict(probes)
+      : []
     return [`${last.origin} could measure no other member.`, ...notes, ...verdict]
   }
   const byMember = [...Map.groupBy(all, ({ hostId }) => hostId).values()]

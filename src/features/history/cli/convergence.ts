@@ -86,6 +86,9 @@ function printSummary(
 ): void {
   const hasFailed = probes.some(({ converged }) => converged === false)
   const converged = probes.every((probe) => probe.converged === null) ? null : !hasFailed
-  const lines = [...((options.count ?? 1) > 1 ? [''] : []), ...formatConvergence(escapeDeep(probes))]
+  const lines = [
+    ...((options.count ?? 1) > 1 ? [''] : []),
+    ...formatConvergence(escapeDeep(probes)),
+  ]
   printResult({ converged, probes }, lines, options, context)
 }

@@ -13,7 +13,9 @@ interface Report {
 
 /** Returns the ring's members, or without a ring the known agents that could enter one. */
 export function listCountedMembers(
-  record: { readonly members: readonly Pick<RingRecord['members'][number], 'hostId'>[] } | undefined,
+  record:
+    | { readonly members: readonly Pick<RingRecord['members'][number], 'hostId'>[] }
+    | undefined,
   known: readonly Pick<MemberView, 'hostId' | 'role' | 'gone'>[],
 ): HostId[] {
   const counted = record?.members ?? known.filter((it) => entersRing(it) && it.gone === null)
