@@ -5,8 +5,9 @@
  *   node bench/history.ts pauses [THRESHOLD]      by default 8
  *   node bench/history.ts convergence [AGENTS]    by default 20
  *   node bench/history.ts large [MEMBERS]         by default 1000
+ *   node bench/history.ts month [BASELINE]        the dist/murmur.js of another build
  */
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { checkPrerequisites } from './datacenters/network.ts'
 import { runIsolated } from './isolation.ts'
 
@@ -14,16 +15,18 @@ const DEFAULTS = new Map([
   ['pauses', '8'],
   ['convergence', '20'],
   ['large', '1000'],
+  ['month', ''],
 ])
 
 const [name = '', value = DEFAULTS.get(name) ?? ''] = process.argv.slice(2)
-if (DEFAULTS.has(name) && Number(value) > 1) {
-  if (name !== 'large') checkPrerequisites()
+if (name === 'month' || (DEFAULTS.has(name) && Number(value) > 1)) {
+  if (name !== 'large' && name !== 'month') checkPrerequisites()
   const cli = join(import.meta.dirname, '../dist/murmur.js')
-  const output = await runIsolated(join(import.meta.dirname, `history/${name}.ts`), [cli, value])
+  const argument = name === 'month' && value !== '' ? resolve(value) : value
+  const output = await runIsolated(join(import.meta.dirname, `history/${name}.ts`), [cli, argument])
   if (output === undefined) process.exitCode = 1
   else process.stdout.write(output)
 } else {
-  console.error(`bench/history.ts ${[...DEFAULTS.keys()].join('|')} [NUMBER]`)
+  console.error(`bench/history.ts ${[...DEFAULTS.keys()].join('|')} [ARGUMENT]`)
   process.exitCode = 2
 }
