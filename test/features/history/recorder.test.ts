@@ -1,6 +1,6 @@
 /** Tests which events and fields enter the history. */
 import { expect, test } from '@jest/globals'
-import { HistoryRecorder } from '../../../src/features/history/agent/recorder.ts'
+import { HistoryRecorder } from '../../../src/features/history/core/recorder.ts'
 import type { RecordedEntry } from '../../../src/features/history/core/entry.ts'
 import { PHI_CRASH_PROOF } from '../../../src/gossip/accusation.ts'
 import type { Evidence } from '../../../src/gossip/view.ts'

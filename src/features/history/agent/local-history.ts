@@ -12,7 +12,7 @@ import { HistoryFiles } from './history-files.ts'
 import { HistoryLog } from './history-log.ts'
 import { CALL_TIMEOUT_MS } from './member-survey.ts'
 import { MAX_EXCERPT_BYTES, type HistoryReadRequest, type HistoryReadResponse } from './messages.ts'
-import { HistoryRecorder } from './recorder.ts'
+import { HistoryRecorder } from '../core/recorder.ts'
 
 const MIB = 1024 * 1024
 /** Leaves time to answer from memory before the caller gives up. */

@@ -17,7 +17,7 @@ import type { Evidence } from '../../../gossip/view.ts'
 import type { NodeEvent } from '../../../node/node.ts'
 import { decodeFindings } from '../../../reports/metadata/findings-metadata.ts'
 import { wasStopPlanned } from '../../../reports/stability.ts'
-import type { RecordedEntry, Topic } from '../core/entry.ts'
+import type { RecordedEntry, Topic } from './entry.ts'
 
 /** A smaller change of the wall clock hardly disorders a timeline. */
 const MIN_CLOCK_STEP_MS: Millis = 1000
