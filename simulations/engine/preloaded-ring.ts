@@ -36,6 +36,8 @@ export interface PreloadedRingOptions {
 interface FirstRecordOptions extends Pick<PreloadedRingOptions, 'features' | 'config'> {
   readonly tokens: number
   readonly replicas?: number
+  /** The replicas in each datacenter, if the ring has others than `dc1`. */
+  readonly factors?: Readonly<Record<string, number>>
 }
 
 const DEFAULT_TOKENS = 16
@@ -70,14 +72,14 @@ export function createWorldWithRing({
 /** Writes the first record of a ring to the disks of its members, which have not started yet. */
 export function preloadRing(
   hosts: readonly VirtualHost[],
-  { tokens, replicas, features = MAX_FEATURE_LEVEL, config }: FirstRecordOptions,
+  { tokens, replicas, factors, features = MAX_FEATURE_LEVEL, config }: FirstRecordOptions,
 ): void {
   const initialMembers = hosts.map(({ name, hostId, address, dc, rack }): JoiningNode => {
     return { hostId, name, address, dc, rack, tokens, features }
   })
   // Each node recognizes the buffer of a decoded record, and need not hash it again.
   const { bytes } = assertDefined(
-    decodeRecord(createInitialRecord(initialMembers, config, replicas).bytes),
+    decodeRecord(createInitialRecord(initialMembers, config, replicas, factors).bytes),
     'a valid record',
   )
   for (const host of hosts) host.disk.set(ringKeys.record, bytes)
@@ -95,10 +97,9 @@ export function createInitialRecord(
   initialMembers: readonly JoiningNode[],
   config: readonly ConfigEntry[] = [],
   replicas = DEFAULT_REPLICAS,
+  factors: FirstRecordOptions['factors'] = { dc1: replicas },
 ): EncodedRecord {
   const { record } = createFirstRecord(initialMembers, 0)
-  const keyspaces = [
-    { name: 'shop', replication: networkTopologyStrategy({ dc1: replicas }), born: 1 },
-  ]
+  const keyspaces = [{ name: 'shop', replication: networkTopologyStrategy(factors), born: 1 }]
   return assertDefined(encodeRecord({ ...record, keyspaces, config }), 'a record that fits')
 }

@@ -122,6 +122,8 @@ const allowedImportsByLayer: Readonly<Record<string, readonly string[]>> = {
     ].map((file) => `src/features/kv/agent/${file}.ts`),
     ...['doctor', 'locks', 'channels', 'sharding', 'common'].map((name) => `src/features/${name}`),
   ],
+  // The nights run the history's recorder and merge.
+  'simulations/swarm/history': [...CORE_LAYERS, 'simulations', 'src/features/history/core'],
   // A life runs the cluster of the ring swarm, and reads the logs of its agents.
   'simulations/swarm/life': [...CORE_LAYERS, 'simulations', 'src/agent/events'],
   'simulations/command': [

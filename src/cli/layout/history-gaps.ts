@@ -40,18 +40,6 @@ export function describeEmptyHistory(history: Gaps): string {
     : 'Nothing is in the entries that could be read, but the answer is incomplete.'
 }
 
-/**
- * Whether a node may have had more stalls or suspicions than the answer has. A node records its own
- * stalls, and the others record their suspicions of it.
- */
-export function isCountCut(history: Gaps, kind: 'stalls' | 'suspicions', hostId: string) {
-  const { missing, holes = [], cut } = history
-  const cutAgents = cut.filter(({ kinds }) => kinds?.some((it) => it.kind === kind) ?? true)
-  return [...missing.filter(({ code }) => code === 'unread'), ...holes, ...cutAgents].some(
-    (agent) => (agent.hostId === hostId) === (kind === 'stalls'),
-  )
-}
-
 /** @param gaps the `historyGaps` of an explanation */
 export function describeOutageGaps(
   gaps: readonly { readonly reason: string; readonly from: string; readonly to: string }[] = [],

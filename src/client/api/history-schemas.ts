@@ -30,7 +30,7 @@ const occurrenceFields = {
   ),
   millis: described(
     v.optional(v.number()),
-    'The length of a stall or a suspicion, or the size of a clock step.',
+    'How long a stall, a silence or a wait had lasted, or the size of a clock step.',
   ),
 }
 
@@ -40,6 +40,7 @@ const item = v.looseObject({
   node: described(v.nullable(v.string()), 'The node that it is about. Null for the whole ring.'),
   hostId: described(v.nullable(v.string()), "That node's host ID."),
   agents: described(count, 'How many agents recorded it.'),
+  observers: described(v.optional(v.array(v.string())), 'Their names, if they are at most three.'),
   uncertain: described(
     v.boolean(),
     "Whether the times may be wrong, because the agent's clock has been set since, or is off.",
@@ -48,6 +49,43 @@ const item = v.looseObject({
     v.array(v.looseObject(occurrenceFields)),
     "For a verdict on a node: the node's own stall, stop or start at that time.",
   ),
+})
+
+const incident = v.looseObject({
+  kind: described(v.string(), 'The [kind of incident](history.md#incidents).'),
+  start: described(timestamp, 'When it began.'),
+  end: described(v.nullable(timestamp), 'When it ended. Null if it is open.'),
+  nodes: described(v.array(v.string()), 'The names of the nodes to which it happened.'),
+  peers: described(v.array(v.string()), 'Those on the other side of a fault of the network.'),
+  cause: described(v.optional(v.string()), 'A code, which depends on the kind.'),
+  text: described(v.string(), 'The same as a sentence.'),
+  count: described(count, 'How often it happened between `start` and `end`.'),
+  startsAfter: described(
+    v.optional(timestamp),
+    'Set if no agent saw it begin. It then began between this time and `start`.',
+  ),
+  endsLater: described(
+    v.optional(v.boolean()),
+    'Set if its end is not known. It then lasted at least until `end`.',
+  ),
+  uncertain: described(v.boolean(), 'Whether the times may be wrong, as for an item.'),
+  quorums: described(
+    v.array(
+      v.looseObject({
+        keyspace: described(v.nullable(v.string()), 'Null for the ring voters.'),
+        level: described(v.string(), '`QUORUM` or `LOCAL_QUORUM`.'),
+      }),
+    ),
+    'The quorums that some agent lacked because of it.',
+  ),
+})
+
+const disturbances = v.looseObject({
+  node: nodeName,
+  stalls: described(count, 'How often it stalled.'),
+  suspicions: described(count, 'How often it was suspected.'),
+  atLeast: described(v.boolean(), 'Whether a limit or a hole may have lowered these counts.'),
+  text: described(v.string(), 'The same as a sentence.'),
 })
 
 const longestMs = described(
@@ -125,7 +163,15 @@ const history = v.looseObject({
   since: described(timestamp, 'The start of the range.'),
   until: described(timestamp, 'Its end.'),
   agents: described(count, 'How many agents answered.'),
-  items: described(v.array(item), "What happened, oldest first, on the responding agent's clock."),
+  incidents: described(
+    v.optional(v.array(incident)),
+    'What happened, oldest first. Absent with `only`, and from an agent of 0.14.0.',
+  ),
+  besides: described(
+    v.optional(v.array(disturbances)),
+    'For each node, the stalls and suspicions that caused no down.',
+  ),
+  items: described(v.array(item), "The entries, oldest first, on the responding agent's clock."),
   ...gapFields,
 })
 

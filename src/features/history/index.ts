@@ -10,7 +10,7 @@ export const feature: Feature<FeatureState & HistoryComponents> = {
   open(host) {
     const history = new LocalHistory(host)
     const receiver = new ProbeReceiver(host)
-    host.subscribe((event) => history.recorder.handleAgentEvent(event))
+    host.subscribe(({ event, details }) => history.recorder.handleAgentEvent(event, details))
     return {
       host,
       history,

@@ -51,6 +51,10 @@ interface ClockSample {
    */
   readonly suspensionAdjustment: Millis
   readonly receivedAt: Millis
+  /** Whether the most recent message may have waited for the end of a pause of this process. */
+  readonly wasQueued: boolean
+  /** Whether that holds for both messages from which `offset` comes. */
+  readonly isInexact: boolean
   isSkewed: boolean
 }
 
@@ -73,6 +77,7 @@ export class ClusterClock {
    * the senders would seem to be behind.
    */
   private staleUntil: Millis = -Infinity
+  private lastPauseAt: Millis = -Infinity
   private isLocalSkewed = false
   /** Until this time, every ping requests the peer's clock. */
   private requestUntil: Millis = -Infinity
@@ -147,6 +152,7 @@ export class ClusterClock {
     const offset = previous === undefined ? lastOffset : Math.max(lastOffset, previous.lastOffset)
     const medianOffset = clusterTime > 0 ? clusterTime - now : offset
     const isSkewed = existing?.isSkewed ?? false
+    const wasQueued = now < this.lastPauseAt + BACKLOG_DRAIN_MS
     samples.delete(identity.hostId)
     samples.set(identity.hostId, {
       identity,
@@ -155,6 +161,8 @@ export class ClusterClock {
       medianOffset,
       suspensionAdjustment: 0,
       receivedAt: now,
+      wasQueued,
+      isInexact: wasQueued && (previous?.wasQueued ?? true),
       isSkewed,
     })
     if (samples.size > MEDIAN_SAMPLE_SIZE) this.evictOldSamples()
@@ -181,6 +189,7 @@ export class ClusterClock {
 
   /** After a long pause of this process, ignores the clocks in the queued messages. */
   compensateForPause(duration: Millis): void {
+    if (duration >= MIN_ANNOUNCED_STEP_MS) this.lastPauseAt = this.now
     this.staleUntil =
       duration > MAX_CLOCK_SKEW_MS / 2 ? this.now + BACKLOG_DRAIN_MS : this.staleUntil + duration
   }
@@ -262,6 +271,18 @@ export class ClusterClock {
       suspensionAdjustment: suspensionAdjustment + duration,
     }
     this.samples.set(identity.hostId, { ...clock, ...moved })
+  }
+
+  /**
+   * Returns the wall clock of each recently sampled peer, minus the local monotonic clock. A node
+   * without contact keeps its last samples.
+   */
+  listOffsets(): number[] {
+    const samples = [...this.samples.values()].slice(-MEDIAN_SAMPLE_SIZE)
+    const oldest = (samples.at(-1)?.receivedAt ?? 0) - CLOCK_SAMPLE_TTL_MS
+    return samples
+      .filter(({ isInexact, receivedAt }) => !isInexact && receivedAt >= oldest)
+      .map(({ offset }) => offset)
   }
 
   /** Returns the skewed clocks, including the local one. */

@@ -13,7 +13,7 @@ import { runCli } from '../../../src/cli/run.ts'
 import { historySchemas } from '../../../src/client/api/history-schemas.ts'
 import { responseSchemas } from '../../../src/client/api/response-schemas.ts'
 import type { Agent } from '../../../src/compose/agent.ts'
-import { TOTAL_BUDGET_BYTES } from '../../../src/features/history/agent/cluster-history.ts'
+import { TOTAL_BUDGET_BYTES } from '../../../src/features/history/agent/history-replies.ts'
 import { LocalHistory } from '../../../src/features/history/agent/local-history.ts'
 import * as messages from '../../../src/features/history/agent/messages.ts'
 import { formatEntry } from '../../../src/features/history/core/entry.ts'
@@ -180,9 +180,13 @@ test("it keeps ring changes and the codes of findings, but no setting's value or
   await murmur(agent, 'config', 'set', 'app.password', 'secret-value', '--wait')
   const { findings } = agent as unknown as Host
   const listEvents = async () => (await readHistory(agent)).items.map(({ event }) => event)
-  findings.report({ ...createFinding('node.stalled', { pauses: 3, longestMs: 1 }), what: 'secret' })
+  findings.report({
+    ...createFinding('node.stalled', { pauses: 3, longestMs: 1 }),
+    code: 'address.lost',
+    what: 'secret',
+  })
   await until(async () => (await listEvents()).includes('finding.started'))
-  findings.clear('node.stalled')
+  findings.clear('address.lost')
   await until(async () => (await listEvents()).includes('finding.ended'))
   await agent.stop('now')
   const folder = join(base, 'n1', 'history')

@@ -4,8 +4,8 @@ import {
   describeEmptyHistory,
   describeHistoryGaps,
   describeOutageGaps,
-  isCountCut,
 } from '../../../src/cli/layout/history-gaps.ts'
+import { isCountCut } from '../../../src/features/history/agent/answer-gaps.ts'
 import { formatZonedTime } from '../../../src/cli/layout/time-labels.ts'
 import type { HistoryResponse } from '../../../src/client/api/history-schemas.ts'
 

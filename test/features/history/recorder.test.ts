@@ -4,20 +4,25 @@ import { HistoryRecorder } from '../../../src/features/history/core/recorder.ts'
 import type { RecordedEntry } from '../../../src/features/history/core/entry.ts'
 import { PHI_CRASH_PROOF } from '../../../src/gossip/accusation.ts'
 import type { Evidence } from '../../../src/gossip/view.ts'
-import type { NodeEvent } from '../../../src/node/node.ts'
+import type { Node, NodeEvent } from '../../../src/node/node.ts'
 
 const OWN_GENERATION = 100
 
-function setUp(evidence: readonly Partial<Evidence>[] = []) {
+/** @param peerClocks those of the peers, minus the monotonic clock */
+function setUp(evidence: readonly Partial<Evidence>[] = [], peerClocks: number[] = []) {
   const time = { now: 0, wall: 10_000 }
-  const clock = { now: () => time.now, wall: () => time.wall }
   const identityOf = () => ({ name: 'n1', generation: OWN_GENERATION })
-  const host = { clock, node: { self: 'id1', identityOf, evidence: () => evidence } }
+  const node = {
+    ...{ self: 'id1', running: true, knowsCluster: true, previousRunSeenAt: 0 },
+    ...{ identityOf, evidence: () => evidence, listClockOffsets: () => peerClocks },
+  }
   const entries: RecordedEntry[] = []
-  const recorder = new HistoryRecorder(
-    host as unknown as ConstructorParameters<typeof HistoryRecorder>[0],
-    (_, entry) => entries.push(entry),
-  )
+  const recorder = new HistoryRecorder({
+    node: node as unknown as Node,
+    readClocks: () => time,
+    after: () => () => undefined,
+    add: (_, entry) => entries.push(entry),
+  })
   const tell = (kind: string, name: string, generation = OWN_GENERATION - 1): void => {
     const member = { hostId: name, name, generation, role: 'storing' }
     recorder.handleNodeEvent({ kind, member } as NodeEvent)
@@ -50,7 +55,10 @@ test.each([
 })
 
 test('a refuted suspicion is recorded with its length', () => {
-  const { entries, tell } = setUp([{ kind: 'suspect', time: 8500 }])
+  const { entries, tell } = setUp([
+    { kind: 'suspect', time: 8500 },
+    { kind: 'refuted', time: 10_000 },
+  ])
   tell('member.refuted', 'n2')
   expect(entries).toMatchObject([{ event: 'member.refuted', millis: 1500 }])
 })
@@ -71,4 +79,29 @@ test('a failed write is recorded without its key', () => {
   recorder.handleNodeEvent({ kind: 'store.failed', key: 'secret' })
   expect(entries).toMatchObject([{ event: 'store.failed' }])
   expect(JSON.stringify(entries)).not.toContain('secret')
+})
+
+test.each([
+  { peers: [70_000, 70_010], time: 70_000 },
+  { peers: [70_000, 10_000], time: 10_000 },
+  { peers: [70_000], time: 10_000 },
+  { peers: [10_900, 10_900], time: 10_000 },
+])("beside peers' clocks that show $peers, an entry has the time $time", ({ peers, time }) => {
+  const { recorder, entries } = setUp([], peers)
+  recorder.handleNodeEvent({ kind: 'node.stalled', millis: 1 })
+  expect(recorder.flush()).toBe(time)
+  expect(entries).toMatchObject([{ time }])
+})
+
+test.each([
+  { events: [], millis: [] },
+  { events: ['agent.ready', 'agent.stopping'], millis: [] },
+  { events: ['agent.stopping', 'agent.ready', 'clock.stepped'], millis: [9000] },
+])('after $events, the previous run lacks its stop: $millis', ({ events, millis }) => {
+  const { recorder, entries } = setUp()
+  const earlier = events.map((event, i) => recorder.createEntry(1000 * i, event))
+  recorder.handleNodeEvent({ kind: 'gossip.started' } as NodeEvent)
+  recorder.recordPreviousRun([...earlier, ...entries])
+  const marks = entries.filter(({ event }) => event === 'agent.unstopped')
+  expect(marks.map((mark) => mark.millis)).toEqual(millis)
 })

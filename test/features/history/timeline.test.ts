@@ -1,19 +1,17 @@
-/** Tests the merge of several agents' histories, and the outages in one of them. */
+/** Tests the items of several agents' histories, and the outages in one of them. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { estimateOffset } from '../../../src/features/history/agent/cluster-history.ts'
+import { estimateOffset } from '../../../src/features/history/agent/history-replies.ts'
 import { findPastOutages } from '../../../src/features/history/core/outages.ts'
-import { mergeTimeline, type Observation } from '../../../src/features/history/core/timeline.ts'
+import { merge, observe, type Sighting } from './sightings.ts'
 
-function observe(agent: number, time: number, event: string, more: Partial<Observation> = {}) {
-  const about = { hostId: 'id3', name: 'n3', detail: '', millis: 0, mentions: [] }
-  return { ...about, agent, time, event, isTimeUncertain: false, ...more }
-}
+const mergeTimeline = (sightings: readonly Sighting[]) =>
+  merge(sightings).items.map((item) => ({ ...item, agents: item.observers.length }))
 
-const seenByOthers = (time: number, event: string, more?: Partial<Observation>) =>
+const seenByOthers = (time: number, event: string, more?: Partial<Sighting>) =>
   [1, 2, 4, 5, 6].map((agent) => observe(agent, time + agent, event, more))
 
-const summarize = (observations: readonly Observation[]) =>
+const summarize = (observations: readonly Sighting[]) =>
   mergeTimeline(observations).map(({ event, agents, own }) => [
     event,
     agents,
@@ -102,7 +100,7 @@ test('a start or a stop explains no verdict on a later or an earlier outage', ()
 })
 
 test('each outage of a flapping node is one line, whichever agents have missed it', async () => {
-  const witnesses = fc.uniqueArray(fc.integer({ min: 2, max: 9 }))
+  const witnesses = fc.uniqueArray(fc.integer({ min: 4, max: 11 }))
   await fc.assert(
     fc.property(fc.array(witnesses, { minLength: 1, maxLength: 8 }), (outages) => {
       // One agent has seen them all, after the others.

@@ -75,7 +75,10 @@ export function limitItems<T extends { readonly event: string; readonly millis: 
   const kinds = [...Map.groupBy(all, ({ event }) => event)].map(([event, entries]) => ({
     event,
     entries,
-    getLength: EVENTS_WITH_LENGTH.has(event) ? ({ millis }: T) => millis : undefined,
+    getLength:
+      EVENTS_WITH_LENGTH.has(event) || event.startsWith('incident.')
+        ? ({ millis }: T) => millis
+        : undefined,
   }))
   const divided = applyLimit(kinds, maxItems, (_: T) => 1)
   const listed = new Set(divided.flatMap(({ kept }) => kept))
@@ -95,4 +98,20 @@ export function limitItems<T extends { readonly event: string; readonly millis: 
 
 function sortByName<T extends { readonly name: string }>(agents: readonly T[]): T[] {
   return agents.toSorted((a, b) => compareNatural(a.name, b.name))
+}
+
+/**
+ * Whether a node may have had more stalls or suspicions than the answer has. A node records its own
+ * stalls, and the others record their suspicions of it.
+ */
+export function isCountCut(
+  history: Pick<HistoryResponse, 'missing' | 'holes' | 'cut'>,
+  kind: 'stalls' | 'suspicions',
+  hostId: string,
+) {
+  const { missing, holes = [], cut } = history
+  const cutAgents = cut.filter(({ kinds }) => kinds?.some((it) => it.kind === kind) ?? true)
+  return [...missing.filter(({ code }) => code === 'unread'), ...holes, ...cutAgents].some(
+    (agent) => (agent.hostId === hostId) === (kind === 'stalls'),
+  )
 }

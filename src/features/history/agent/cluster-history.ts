@@ -4,27 +4,27 @@ import { HttpResponse } from '../../../agent/api/http-response.ts'
 import { listKnownNodes } from '../../../operations/resolve-node.ts'
 import { formatIsoTime } from '../../../agent/events/iso-time.ts'
 import type { AgentSources } from '../../../agent/feature.ts'
-import { encodeToBytes } from '../../../base/wire/codec.ts'
 import type { Millis } from '../../../base/machine.ts'
 import { command, msg } from '../../../base/text/message.ts'
 import { utf8Length } from '../../../base/utf8.ts'
 import type { HistoryResponse } from '../../../client/api/history-schemas.ts'
 import { findMatchingNodes } from '../../../gossip/member-status.ts'
 import type { MemberView } from '../../../gossip/view.ts'
-import { parseEntry, splitLines, TOPICS, type HistoryFilter } from '../core/entry.ts'
-import { mergeTimeline, type Observation, type TimelineItem } from '../core/timeline.ts'
-import { AnswerGaps, limitItems } from './answer-gaps.ts'
-import { listPeers, surveyMembers, type SurveyHost } from './member-survey.ts'
+import { TOPICS, type HistoryFilter } from '../core/entry.ts'
+import { LOOK_AROUND_MS, mergeHistories } from '../core/merge.ts'
+import { findDisputedRange, selectNodeHistory } from '../core/node-history.ts'
+import { AnswerGaps, isCountCut, limitItems } from './answer-gaps.ts'
+import { toBesidesJson, toIncidentJson, toItemJson } from './history-json.ts'
+import { addContext, readHistories, toHistories, type Reply } from './history-replies.ts'
+import { listPeers, type SurveyHost } from './member-survey.ts'
 import * as messages from './messages.ts'
 import { resolveRange } from './query-range.ts'
 
-/** The bytes of entries that all other agents together may send. */
-export const TOTAL_BUDGET_BYTES = 8 * 1024 * 1024
 /** No agent is asked later than this. */
 const SURVEY_TIMEOUT_MS: Millis = 20_000
 export const MAX_ITEMS = 10_000
-/** Two clocks that differ by less put events in the right order even if neither is corrected. */
-const NEGLIGIBLE_OFFSET_MS: Millis = 1000
+/** What shows who was running, who lost whom, and with which effect. */
+const CONTEXT_TOPICS = ['runs', 'stalls', 'members', 'flapping', 'findings'] as const
 
 export interface HistoryQuery {
   readonly node?: string | undefined
@@ -53,25 +53,41 @@ export async function collectHistory(
   const { since, until } = range
   const { isKnown, ...selection } = selectNode(query.node, sources)
   const topics = query.only === 'pauses' ? (['stalls', 'members', 'flapping'] as const) : TOPICS
-  const filter: HistoryFilter = { since, until, topics, ...selection }
+  const filter: HistoryFilter = { ...lookAround(range), topics, ...selection }
 
   const view = sources.view()
   const { peers, absent } = listPeers(host, view)
-  const collector = new HistoryCollector(filter)
-  const local = await readLocal({ ...filter, now: clock.wall(), maxBytes: Infinity })
-  collector.add({ name: sources.journal.localNode.name, hostId: view.self }, local, 0)
-  const maxBytes = Math.floor(TOTAL_BUDGET_BYTES / Math.max(1, peers.length))
   const deadline = clock.now() + SURVEY_TIMEOUT_MS
   const isOver = (): boolean => isCancelled() || clock.now() > deadline
-  const failed = await surveyMembers(host, peers, isOver, async (member, call) => {
-    const sentAt = clock.wall()
-    const request = { ...filter, now: sentAt, maxBytes }
-    const body = encodeToBytes(messages.readRequest, request, messages.MAX_REQUEST_BYTES)
-    const reply = await call(messages.READ_METHOD, body, messages.readResponse)
-    collector.add(member, reply, estimateOffset(reply.now, sentAt, clock.wall(), member.rtt))
-  })
+  const self = { ...sources.journal.localNode, hostId: view.self }
+  const survey = (selected: HistoryFilter, members: readonly MemberView[]) =>
+    readHistories(selected, { host, self, members, readLocal, isOver })
+  const { replies, failed } = await survey(filter, peers)
+  const gaps = new AnswerGaps(range)
+  for (const { member, reply, offset } of replies) gaps.add(member, reply, offset)
 
-  const items = mergeTimeline(collector.observations)
+  const datacenters = new Map(view.members.map(({ hostId, dc }) => [hostId, dc]))
+  const options = {
+    ...range,
+    unread: [...absent, ...failed].map(({ name, hostId, code }) => {
+      return { name, hostId, dc: datacenters.get(hostId) ?? '', isDown: code === 'down' }
+    }),
+    readUntil: filter.until < clock.wall() ? filter.until : Infinity,
+  }
+  const merge = (all: readonly Reply[]) => mergeHistories(toHistories(all, datacenters), options)
+  let merged = merge(replies)
+  const disputed =
+    query.node === undefined || query.only ? undefined : findDisputedRange(merged, filter)
+  if (disputed !== undefined) {
+    const answered = peers.filter(({ hostId }) => failed.every((it) => it.hostId !== hostId))
+    const context = await survey(
+      { ...disputed, topics: CONTEXT_TOPICS, subjects: [], mentions: [] },
+      answered,
+    )
+    merged = merge(addContext(replies, context.replies, disputed))
+  }
+  const { items, incidents, besides } =
+    query.node === undefined ? merged : selectNodeHistory(merged, filter)
   if (!isKnown && items.length === 0)
     return errorResponse(
       404,
@@ -80,13 +96,36 @@ export async function collectHistory(
       msg`List the nodes with ${command('status')} or GET /v1/status.`,
     )
   const listed = limitItems(items, MAX_ITEMS)
+  const told = limitItems(
+    incidents.map((it) => ({
+      event: `incident.${it.kind}`,
+      millis: it.end - it.start,
+      incident: it,
+    })),
+    MAX_ITEMS,
+  )
+  const lacking = gaps.toJson(
+    [...absent, ...failed],
+    [...listed.omittedKinds, ...told.omittedKinds],
+  )
   return {
     since: formatIsoTime(since),
     until: formatIsoTime(until),
-    agents: collector.agentCount,
+    agents: replies.length,
+    // Without the starts and stops, no cause could be told.
+    ...(query.only === undefined && {
+      incidents: told.items.map(({ incident }) => toIncidentJson(incident)),
+      besides: besides.map((each) =>
+        toBesidesJson(each, (kind, id) => isCountCut(lacking, kind, id)),
+      ),
+    }),
     items: listed.items.map(toItemJson),
-    ...collector.gaps.toJson([...absent, ...failed], listed.omittedKinds),
+    ...lacking,
   }
+}
+
+function lookAround({ since, until }: Pick<HistoryFilter, 'since' | 'until'>) {
+  return { since: Math.max(0, since - LOOK_AROUND_MS), until: until + LOOK_AROUND_MS }
 }
 
 /** A name also selects the nodes that had it before, and one that this agent has forgotten. */
@@ -102,77 +141,5 @@ function selectNode(reference: string | undefined, sources: AgentSources) {
     isKnown: matches.length > 0,
     subjects: withGiven(matches.map(({ hostId }) => hostId)),
     mentions: withGiven(matches.map(({ name }) => name)),
-  }
-}
-
-/**
- * Returns how far a peer's clock is ahead. A reading within the call proves no difference, and
- * synchronized clocks are more exact than this estimate.
- */
-export function estimateOffset(
-  reading: number,
-  sentAt: number,
-  receivedAt: number,
-  roundTrip: Millis | null,
-): Millis {
-  if (reading >= sentAt && reading <= receivedAt) return 0
-  return Math.round(reading - receivedAt + (roundTrip ?? 0) / 2)
-}
-
-/** Converts each reply when it arrives, so that the work is spread over the survey. */
-class HistoryCollector {
-  /** Bounded by the budget. */
-  readonly observations: Observation[] = []
-  readonly gaps: AnswerGaps
-  agentCount = 0
-  private readonly filter: HistoryFilter
-
-  constructor(filter: HistoryFilter) {
-    this.filter = filter
-    this.gaps = new AnswerGaps(filter)
-  }
-
-  add(
-    { name, hostId }: Pick<MemberView, 'name' | 'hostId'>,
-    { text, begins, cutUntil, clockSetAt, startedAt }: messages.HistoryReadResponse,
-    offset: Millis,
-  ): void {
-    const { since, until } = this.filter
-    const agent = this.agentCount++
-    // The offset of today may not be that of an earlier run.
-    const certainFrom = Math.max(
-      clockSetAt,
-      Math.abs(offset) > NEGLIGIBLE_OFFSET_MS ? startedAt : 0,
-    )
-    for (const line of splitLines(text)) {
-      const entry = parseEntry(line)
-      if (entry === undefined) continue
-      const time = entry.time - offset
-      if (time >= since && time <= until)
-        this.observations.push({ ...entry, time, agent, isTimeUncertain: entry.time < certainFrom })
-    }
-    this.gaps.add({ name, hostId }, { text, begins, cutUntil }, offset)
-  }
-}
-
-function toItemJson(item: TimelineItem): HistoryResponse['items'][number] {
-  const { hostId, name, last, agents, isTimeUncertain, own } = item
-  return {
-    ...toOccurrenceJson(item),
-    last: formatIsoTime(last),
-    node: hostId === '' ? null : name,
-    hostId: hostId === '' ? null : hostId,
-    agents,
-    uncertain: isTimeUncertain,
-    own: own.map(toOccurrenceJson),
-  }
-}
-
-function toOccurrenceJson({ first, event, detail, millis }: TimelineItem) {
-  return {
-    time: formatIsoTime(first),
-    event,
-    ...(detail !== '' && { detail }),
-    ...(millis !== 0 && { millis }),
   }
 }

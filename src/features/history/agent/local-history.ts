@@ -1,6 +1,7 @@
 /** Records this agent's history, and answers the questions about it. */
 import { join } from 'node:path'
 import type { Host } from '../../../agent/feature.ts'
+import { readBothClocks } from '../../../agent/system/clock.ts'
 import { BoundedMap } from '../../../base/collections/bounded-map.ts'
 import type { Millis } from '../../../base/machine.ts'
 import type { HostId } from '../../../gossip/identity.ts'
@@ -19,6 +20,7 @@ const MIB = 1024 * 1024
 const READ_TIMEOUT_MS: Millis = 2000
 /** `explain` and the dashboard are needed most when the disk hangs. */
 const OUTAGES_TIMEOUT_MS: Millis = 500
+const LAST_RUNS_BYTES = 16 * 1024
 const OUTAGES_BUDGET_BYTES = 128 * 1024
 /** The dashboard asks about the same few nodes every second. */
 const MAX_CACHED_NODES = 16
@@ -37,14 +39,19 @@ export class LocalHistory {
   constructor(host: Host) {
     const { clock, scope, node } = host
     const { ephemeral, dataDir, minFreeDisk } = host.configuration
-    const wall = (): number => clock.wall()
-    const startedAt = Math.floor(wall())
+    const wall = (): number => clock.wall() + this.recorder.clockCorrection
+    const startedAt = Math.floor(clock.wall())
     const directory = join(dataDir, 'history')
     const reserveBytes = minFreeDisk * MIB
     this.host = host
-    this.recorder = new HistoryRecorder(host, (topic, entry) => {
-      this.log.add(topic, entry)
-      if (topic !== 'suspicions') this.outages.delete(entry.hostId)
+    this.recorder = new HistoryRecorder({
+      node,
+      readClocks: () => readBothClocks(clock),
+      after: (delay, callback) => scope.after(delay, callback),
+      add: (topic, entry) => {
+        this.log.add(topic, entry)
+        if (topic !== 'suspicions') this.outages.delete(entry.hostId)
+      },
     })
     this.log = new HistoryLog({
       scope,
@@ -56,20 +63,21 @@ export class LocalHistory {
       wall,
       createEntry: (...args) => this.recorder.createEntry(...args),
     })
+    // It runs before the log's last write.
+    scope.defer(() => void this.recorder.flush())
+    if (!ephemeral) scope.spawn(() => this.checkPreviousRun())
   }
 
   /** The range is on the caller's clock. It is widened by the time that the request may have taken. */
   async read(request: HistoryReadRequest): Promise<HistoryReadResponse> {
-    const { clock } = this.host
-    this.recorder.checkClock()
-    const shift = clock.wall() - request.now
+    const shift = this.recorder.flush() - request.now
     const range = {
       since: request.since + shift - CALL_TIMEOUT_MS,
       until: request.until + shift + CALL_TIMEOUT_MS,
     }
     const maxBytes = Math.min(request.maxBytes, MAX_EXCERPT_BYTES)
     const excerpt = await this.log.read({ ...request, ...range }, maxBytes, READ_TIMEOUT_MS)
-    const now = clock.wall()
+    const now = this.recorder.flush()
     return { ...excerpt, begins: Math.min(excerpt.begins, now), now }
   }
 
@@ -85,6 +93,18 @@ export class LocalHistory {
     return result
   }
 
+  private async checkPreviousRun(): Promise<void> {
+    const filter = {
+      since: 0,
+      until: Infinity,
+      topics: ['runs'] as const,
+      subjects: [],
+      mentions: [],
+    }
+    const { text } = await this.log.read(filter, LAST_RUNS_BYTES, READ_TIMEOUT_MS)
+    this.recorder.recordPreviousRun(splitLines(text).flatMap((line) => parseEntry(line) ?? []))
+  }
+
   private async readOutages(hostId: HostId): Promise<PastOutages> {
     const { self } = this.host.node
     const topics =
@@ -92,6 +112,8 @@ export class LocalHistory {
     const filter = { since: 0, until: Infinity, topics, subjects: [hostId, self], mentions: [] }
     const excerpt = await this.log.read(filter, OUTAGES_BUDGET_BYTES, OUTAGES_TIMEOUT_MS)
     const entries = splitLines(excerpt.text).flatMap((line) => parseEntry(line) ?? [])
-    return { outages: findPastOutages(entries), gaps: readGaps(excerpt) }
+    const { clockCorrection } = this.recorder
+    const onWallClock = entries.map((entry) => ({ ...entry, time: entry.time - clockCorrection }))
+    return { outages: findPastOutages(onWallClock), gaps: readGaps(excerpt) }
   }
 }

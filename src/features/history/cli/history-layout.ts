@@ -1,14 +1,15 @@
-/** The output of `murmur history`: one line for each occurrence, and what was not read. */
+/** The output of `murmur history`: one line for each incident or each entry, and what was not read. */
 import { formatCount } from '../../../base/text/quantity.ts'
 import type { Colours } from '../../../cli/command-context.ts'
 import { describeEmptyHistory, describeHistoryGaps } from '../../../cli/layout/history-gaps.ts'
 import { describeOutageCause } from '../../../cli/layout/outage-causes.ts'
 import { formatTable } from '../../../cli/layout/table.ts'
-import { formatRange } from '../../../cli/layout/time-labels.ts'
-import { formatDateTime, formatElapsed } from '../../../cli/layout/time.ts'
+import { formatRange, insertDayLabels } from '../../../cli/layout/time-labels.ts'
+import { formatClockTime, formatDateTime, formatElapsed } from '../../../cli/layout/time.ts'
 import type { HistoryResponse } from '../../../client/api/history-schemas.ts'
 
 type Item = HistoryResponse['items'][number]
+type Incident = NonNullable<HistoryResponse['incidents']>[number]
 type Occurrence = Item['own'][number]
 
 /** What follows the node's name. An entry about the whole ring has no name before it. */
@@ -22,6 +23,14 @@ const PHRASES = new Map<string, (detail: string, millis: number) => string>([
   ['agent.ready', () => 'started'],
   ['agent.configured', (change) => `set ${change} for this run`],
   ['agent.stopping', (how) => `stopped (${how})`],
+  ['agent.unstopped', () => 'found no stop recorded for its previous run'],
+  ['link.broken', () => 'is reached only through others'],
+  ['link.healed', () => 'is reached directly again'],
+  ['quorum.lost', (quorum) => `lacks ${quorum.replace(' ', ' for ')}`],
+  ['quorum.regained', (quorum) => `has ${quorum.replace(' ', ' for ')} again`],
+  ['change.waits', (change) => `waiting: the ${change}`],
+  ['change.proceeds', (change) => `no longer waiting: the ${change.replace(/: .*/, '')}`],
+  ['ring.caught-up', (detail) => `caught up with the earlier ring ${detail}`],
   ['self.reborn', () => 'rejoined with a new generation'],
   ['self.banned', (as) => `learned that it was ${as}`],
   [
@@ -43,31 +52,67 @@ const PHRASES = new Map<string, (detail: string, millis: number) => string>([
   ['ring.dissolved', () => 'left its ring for an older one'],
 ])
 
-export function formatHistory(history: HistoryResponse, colours: Colours): string[] {
-  const { since, until, agents, items } = history
-  const range = formatRange(since, until)
+/** An agent of 0.14.0 sends no incidents. */
+export function formatHistory(history: HistoryResponse, all: boolean, colours: Colours): string[] {
+  const { since, until, agents, items, besides = [], omittedKinds } = history
+  const incidents = all ? undefined : history.incidents
+  const lines = incidents
+    ? [
+        ...formatIncidents(incidents, colours),
+        ...besides.map(({ text }, i) => `${i === 0 ? 'Besides:' : '        '} ${text}.`),
+      ]
+    : formatItems(items, colours)
+  const omitted = omittedKinds?.filter(({ event }) => event.startsWith('incident.') === !!incidents)
+  const shown = omitted && {
+    omitted: omitted.reduce((sum, it) => sum + it.count, 0),
+    omittedKinds: omitted,
+  }
+  return [
+    ...(lines.length === 0 ? [describeEmptyHistory(history)] : lines),
+    '',
+    `Read from ${formatCount(agents, 'agent')}: ${formatRange(since, until)}.`,
+    ...((incidents ?? items).some(({ uncertain }) => uncertain)
+      ? [
+          "~ marks a time that may be wrong, because its agent's clock was set or is off, or an older agent was catching up.",
+        ]
+      : []),
+    ...describeHistoryGaps({ ...history, ...shown }),
+  ]
+}
+
+function formatIncidents(incidents: readonly Incident[], colours: Colours): string[] {
+  const times = incidents.map(({ start }) => Date.parse(start))
+  const rows = incidents.map((incident) => {
+    const { kind, start, uncertain, text } = incident
+    return [
+      formatClockTime(Date.parse(start)).slice(0, -'.000'.length) + (uncertain ? '~' : ''),
+      formatLength(incident),
+      ['down', 'cut-off', 'unreachable'].includes(kind) ? colours.red(text) : text,
+    ]
+  })
+  return insertDayLabels(times, formatTable(rows))
+}
+
+function formatLength({ kind, start, end, startsAfter, endsLater }: Incident): string {
+  if (end === null) return 'open'
+  const millis = Date.parse(end) - Date.parse(start)
+  const isLeast = startsAfter !== undefined || endsLater === true
+  if (millis < 1000) return isLeast ? '?' : kind === 'event' || kind === 'ring' ? '' : '<1 s'
+  const length =
+    millis < 59_500 ? `${Math.round(millis / 1000)} s` : formatElapsed(Math.max(millis, 60_000))
+  return isLeast ? `>${length}` : length
+}
+
+function formatItems(items: readonly Item[], colours: Colours): string[] {
   const [head = '', ...rows] = formatTable([
     ['Time', 'Agents', 'Last', 'Event'],
     ...items.map((item) => formatRow(item, colours)),
   ])
-  const notes = [
-    `Read from ${formatCount(agents, 'agent')}: ${range}.`,
-    ...(items.some(({ uncertain }) => uncertain)
-      ? [
-          "~ marks a time that may be wrong, because the agent's clock has been set since, or is off.",
-        ]
-      : []),
-    ...describeHistoryGaps(history),
-  ]
-  return [
-    ...(rows.length === 0 ? [describeEmptyHistory(history)] : [colours.dim(head), ...rows]),
-    '',
-    ...notes,
-  ]
+  return rows.length === 0 ? [] : [colours.dim(head), ...rows]
 }
 
 function formatRow(item: Item, colours: Colours): string[] {
-  const { time, last, agents, node, uncertain, event, own } = item
+  const { time, last, agents, observers, node, uncertain, event, own } = item
   const subject = node === null ? '' : `${node} `
   const verdict = subject + describe(item)
   return [
@@ -75,7 +120,8 @@ function formatRow(item: Item, colours: Colours): string[] {
     String(agents),
     agents > 1 ? `+${formatElapsed(Date.parse(last) - Date.parse(time))}` : '',
     (event === 'member.down' ? colours.red(verdict) : verdict) +
-      (own.length === 0 ? '' : `; ${subject}${own.map(describe).join(', ')}`),
+      (own.length === 0 ? '' : `; ${subject}${own.map(describe).join(', ')}`) +
+      (observers?.some((name) => name !== node) ? ` (seen by ${observers.join(', ')})` : ''),
   ]
 }
 

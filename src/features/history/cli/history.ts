@@ -7,6 +7,7 @@ import type { QueryOptions } from '../../../cli/query-options.ts'
 import { formatHistory } from './history-layout.ts'
 
 export interface HistoryOptions extends QueryOptions {
+  readonly all?: boolean
   readonly since?: string
   readonly until?: string
 }
@@ -17,6 +18,8 @@ export async function printHistory(
   context: CommandContext,
 ): Promise<void> {
   const { body, data } = await fetchHistory({ ...options, node }, context)
-  const lines = options.json ? [] : formatHistory(escapeDeep(data), createColours(context))
+  const lines = options.json
+    ? []
+    : formatHistory(escapeDeep(data), options.all === true, createColours(context))
   printResult(body, lines, options, context)
 }

@@ -19,6 +19,7 @@ function addHistoryCommand(program: Command, context: CommandContext): void {
     .argument('[node]', 'only what concerns this node: a name, host ID or address')
     .option('--since <TIME>', 'the start (default: an hour before the end)')
     .option('--until <TIME>', 'the end (default: now)')
+    .option('--all', 'list the entries, in place of the incidents')
     .addHelpText('after', HISTORY_NOTES)
     .action(async (node: string | undefined, options: HistoryOptions) => {
       const { printHistory } = await import('./history.ts')
@@ -29,7 +30,7 @@ function addHistoryCommand(program: Command, context: CommandContext): void {
 const HISTORY_NOTES = `
 TIME is a time of day (03:10), an age (90s, 30m, 2h, 7d), or ISO 8601. Without a zone, it is in
 the time zone of this command, like the output. The range includes the whole second, minute or
-day that ends it. What several agents recorded is one line.
+day that ends it. Each incident is one line, with its start and its length.
 
 The settings historyEpochs and historyBytes mean something else: they limit the past ring records,
 and have no effect on this history.
@@ -37,7 +38,7 @@ and have no effect on this history.
 Examples:
   murmur history --since 03:00 --until 03:30
   murmur history n3 --since 30d
-  murmur history --since 1d --json | jq '.items[] | select(.event == "member.down")'
+  murmur history --since 1d --json | jq '.incidents[] | select(.kind == "down")'
 `
 
 function addConvergenceCommand(program: Command, context: CommandContext): void {

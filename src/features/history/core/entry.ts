@@ -4,7 +4,7 @@ import type { Millis } from '../../../base/machine.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 
 export interface RecordedEntry {
-  /** Epoch milliseconds, on the clock of the agent that recorded it. */
+  /** Epoch milliseconds, on the recording agent's `HistoryClock`. 0.14.0 used its wall clock. */
   readonly time: number
   readonly event: string
   /** The node that it is about. Both fields are empty if it is about the whole ring. */
@@ -12,11 +12,15 @@ export interface RecordedEntry {
   readonly name: string
   /** A code, a setting of the agent with its value, or the reasons of a ring change. */
   readonly detail: string
-  /** The length of a stall or a suspicion, or the size of a clock step. Otherwise 0. */
+  /** How long a stall, a silence or a wait had lasted, or the size of a clock step. Otherwise 0. */
   readonly millis: Millis
-  /** The names of the nodes that a ring change concerns. */
+  /** The names of the nodes that a ring change concerns, or of the near end of a link. */
   readonly mentions: readonly string[]
+  /** Codes for the merge. 0.14.0 takes them for mentions, and no node has such a name. */
+  readonly tags?: readonly string[]
 }
+
+const TAG_PREFIX = '\t'
 
 /**
  * Each topic has a size limit of its own, so that a flood displaces only its like. `flapping` takes
@@ -40,8 +44,9 @@ export interface HistoryFilter {
 
 /** The line starts with its line break, so that one that a crash has torn does not spoil the next. */
 export function formatEntry(entry: RecordedEntry): string {
-  const { time, event, hostId, name, detail, millis, mentions } = entry
-  return `\n${JSON.stringify([Math.round(time), event, hostId, name, detail, Math.round(millis), ...mentions])}`
+  const { time, event, hostId, name, detail, millis, mentions, tags = [] } = entry
+  const rest = [...mentions, ...tags.map((tag) => TAG_PREFIX + tag)]
+  return `\n${JSON.stringify([Math.round(time), event, hostId, name, detail, Math.round(millis), ...rest])}`
 }
 
 /** Splits text into the lines of `formatEntry`, without their line breaks. */
@@ -61,7 +66,11 @@ export function parseEntry(line: string): RecordedEntry | undefined {
   const [time, event, hostId, name, detail, millis, ...mentions] = fields
   if (!isInteger(time) || !isInteger(millis) || !mentions.every(isText)) return undefined
   if (!isText(event) || !isText(hostId) || !isText(name) || !isText(detail)) return undefined
-  return { time, event, hostId, name, detail, millis, mentions }
+  const entry = { time, event, hostId, name, detail, millis, mentions }
+  const firstTag = mentions.findIndex((text) => text.startsWith(TAG_PREFIX))
+  if (firstTag < 0) return entry
+  const tags = mentions.slice(firstTag).map((tag) => tag.slice(TAG_PREFIX.length))
+  return { ...entry, mentions: mentions.slice(0, firstTag), tags }
 }
 
 export function matchesFilter(line: string, filter: HistoryFilter): boolean {

@@ -4,6 +4,7 @@ import { utf8Length } from '../../../base/utf8.ts'
 import { formatEntry, matchesFilter, parseEntry, readTime } from './entry.ts'
 import type { HistoryFilter, Topic } from './entry.ts'
 import { createGap, HOLE_EVENT, type Gap } from './gaps.ts'
+import { isUncompensatedStep } from './history-clock.ts'
 import { applyLimit } from './limits.ts'
 
 export interface Segment {
@@ -103,7 +104,7 @@ export class TopicScan {
   private readMark(line: string): boolean {
     const { topic } = this
     const eventStart = line.indexOf(',') + 1
-    if (line.startsWith('"clock.stepped"', eventStart)) this.lastClockStep = line
+    if (isUncompensatedStep(line)) this.lastClockStep = line
     const mark = line.startsWith('"history.', eventStart) ? parseEntry(line) : undefined
     if (mark === undefined) return true
     const { time, event, detail, millis } = mark

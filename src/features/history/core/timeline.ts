@@ -1,20 +1,15 @@
-/** Merges the histories of many agents into one timeline. */
+/** Lists the entries of all agents unfolded: one item for each occurrence, whoever recorded it. */
 import { at } from '../../../base/assert.ts'
 import type { Millis } from '../../../base/machine.ts'
 import type { RecordedEntry } from './entry.ts'
+import type { Observation } from './observation.ts'
 
-/** An entry of one agent, with its time converted to the clock of the asked agent. */
-export interface Observation extends RecordedEntry {
-  /** Identifies the agent that recorded it. */
-  readonly agent: number
-  readonly isTimeUncertain: boolean
-}
-
-/** One occurrence, and how many agents recorded it. */
-export interface TimelineItem extends Omit<RecordedEntry, 'time' | 'mentions'> {
+/** One occurrence, and the agents that recorded it. */
+export interface TimelineItem extends Omit<RecordedEntry, 'time'> {
   readonly first: number
   readonly last: number
-  readonly agents: number
+  /** The names of the agents. */
+  readonly observers: readonly string[]
   readonly isTimeUncertain: boolean
   /** For a verdict on a node: what that node itself recorded at the time. */
   readonly own: TimelineItem[]
@@ -41,11 +36,23 @@ const OWN_EVENTS = new Map<string, { explains: readonly string[]; endedBy?: read
   ['self.banned', { explains: ['member.removed'] }],
 ])
 
-/** @returns the items, oldest first */
-export function mergeTimeline(observations: readonly Observation[]): TimelineItem[] {
+/**
+ * @param outages the outage of which each down or up is a verdict. Verdicts on different outages are
+ *   different items, however close they are.
+ * @returns the items, oldest first
+ */
+export function listItems(
+  observations: readonly Observation[],
+  outages: ReadonlyMap<Observation, object>,
+): TimelineItem[] {
   const sorted = observations.toSorted((a, b) => a.time - b.time)
-  const items = [...Map.groupBy(sorted, getOccurrenceKey).values()]
-    .flatMap(splitOccurrences)
+  const items = [...Map.groupBy(sorted, (each) => outages.get(each))]
+    .flatMap(([, entries]) =>
+      [...Map.groupBy(entries, getOccurrenceKey).values()].flatMap((same) =>
+        // The text of a ring change has its epoch, and a member that was down applies it much later.
+        splitOccurrences(same, same[0]?.event === 'ring.changed' ? Infinity : MAX_GAP_MS),
+      ),
+    )
     .map(toItem)
     .sort((a, b) => a.first - b.first)
   const attached = new Set(
@@ -60,12 +67,10 @@ function getOccurrenceKey({ event, hostId, detail }: Observation): string {
 }
 
 /** An agent records an occurrence once. If it appears again, the widest gap in between ends the group. */
-function splitOccurrences(sorted: readonly Observation[]): (readonly Observation[])[] {
-  // The text of a ring change has its epoch, and a member that was down applies it much later.
-  const maxGap = at(sorted, 0).event === 'ring.changed' ? Infinity : MAX_GAP_MS
+function splitOccurrences(sorted: readonly Observation[], maxGap: Millis): Observation[][] {
   const gapBefore = (i: number): Millis => at(sorted, i).time - at(sorted, i - 1).time
-  const groups: (readonly Observation[])[] = []
-  const lastIndexByAgent = new Map<number, number>()
+  const groups: Observation[][] = []
+  const lastIndexByAgent = new Map<Observation['agent'], number>()
   let start = 0
   for (const [i, { agent }] of sorted.entries()) {
     const previous = lastIndexByAgent.get(agent) ?? -1
@@ -80,23 +85,27 @@ function splitOccurrences(sorted: readonly Observation[]): (readonly Observation
   return [...groups, sorted.slice(start)]
 }
 
+/** The entries whose times can be trusted date the item. */
 function toItem(group: readonly Observation[]): TimelineItem {
-  const certain = group.filter(({ isTimeUncertain }) => !isTimeUncertain)
-  const timed = certain.length > 0 ? certain : group
-  const { event, hostId, name, time } = at(timed, 0)
+  const timely = group.filter(({ tags }) => tags?.includes('late') !== true)
+  const onRightClocks = timely.filter(({ time, agent }) => time >= (agent.uncertainUntil ?? 0))
+  const timed = [onRightClocks, timely].find(({ length }) => length > 0) ?? group
+  const { event, hostId, name, time, mentions } = at(timed, 0)
   const [usual = []] = [...Map.groupBy(group, ({ detail }) => detail).values()].sort(
     (a, b) => b.length - a.length,
   )
   return {
-    event,
+    event: timely.length === 0 ? 'ring.caught-up' : event,
     hostId,
     name,
     detail: at(usual, 0).detail,
-    millis: group.map(({ millis }) => millis).reduce((a, b) => Math.max(a, b)),
+    millis: group.reduce((most, { millis }) => Math.max(most, millis), -Infinity),
+    mentions,
+    tags: [...new Set(group.flatMap(({ tags = [] }) => tags))],
     first: time,
     last: at(timed, timed.length - 1).time,
-    agents: group.length,
-    isTimeUncertain: certain.length === 0,
+    observers: group.map(({ agent }) => agent.name),
+    isTimeUncertain: timed.every(({ isTimeUncertain }) => isTimeUncertain),
     own: [],
   }
 }
