@@ -6,9 +6,11 @@
  *   node bench/history.ts convergence [AGENTS]    by default 20
  *   node bench/history.ts large [MEMBERS]         by default 1000
  *   node bench/history.ts month [BASELINE]        the dist/murmur.js of another build
+ *   node bench/history.ts nights [SEEDS]          by default 1000; or a range, such as 501-1000
  */
 import { join, resolve } from 'node:path'
 import { checkPrerequisites } from './datacenters/network.ts'
+import { measureNights } from './history/nights.ts'
 import { runIsolated } from './isolation.ts'
 
 const DEFAULTS = new Map([
@@ -16,10 +18,12 @@ const DEFAULTS = new Map([
   ['convergence', '20'],
   ['large', '1000'],
   ['month', ''],
+  ['nights', '1000'],
 ])
 
 const [name = '', value = DEFAULTS.get(name) ?? ''] = process.argv.slice(2)
-if (name === 'month' || (DEFAULTS.has(name) && Number(value) > 1)) {
+if (name === 'nights') process.exitCode = measureNights(value) ? 0 : 1
+else if (name === 'month' || (DEFAULTS.has(name) && Number(value) > 1)) {
   if (name !== 'large' && name !== 'month') checkPrerequisites()
   const cli = join(import.meta.dirname, '../dist/murmur.js')
   const argument = name === 'month' && value !== '' ? resolve(value) : value

@@ -6,7 +6,7 @@ import { formatEntry, parseEntry } from '../../../src/features/history/core/entr
 import type { RecordedEntry } from '../../../src/features/history/core/entry.ts'
 import { isUncompensatedStep } from '../../../src/features/history/core/history-clock.ts'
 import { convertHistory } from '../../../src/features/history/core/observation.ts'
-import type { AgentHistory, KnownNode } from '../../../src/features/history/core/observation.ts'
+import type { AgentHistory, SurveyedNode } from '../../../src/features/history/core/observation.ts'
 import { HistoryRecorder, type RecorderDeps } from '../../../src/features/history/core/recorder.ts'
 import { Node, type NodeEvent } from '../../../src/node/node.ts'
 import { injectFault, type Fault } from '../../engine/fault.ts'
@@ -28,7 +28,7 @@ export type NightRecorder = Pick<
 /** All times are those of the simulation, which the right clocks show apart from a constant. */
 export interface NightRecord {
   readonly histories: readonly AgentHistory[]
-  readonly unread: readonly KnownNode[]
+  readonly unread: readonly SurveyedNode[]
   /** The downs in the histories that were read, with their real times. */
   readonly downs: readonly { readonly by: string; readonly of: string; readonly at: Millis }[]
   /** When each epoch first took effect on a node. */

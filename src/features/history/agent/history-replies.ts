@@ -9,7 +9,7 @@ import {
   convertHistory,
   type AgentHistory,
   type NamedNode,
-  type Period,
+  type TimeSpan,
 } from '../core/observation.ts'
 import { surveyMembers, type SurveyHost } from './member-survey.ts'
 import * as messages from './messages.ts'
@@ -25,7 +25,7 @@ export interface Reply {
   /** How far the member's clock is ahead of this agent's wall clock. */
   readonly offset: Millis
   /** When it may lack a stall, a start or a stop, on its own clock. */
-  readonly gaps: readonly Period[]
+  readonly gaps: readonly TimeSpan[]
 }
 
 interface ReadDeps {

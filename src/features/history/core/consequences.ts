@@ -4,8 +4,8 @@ import { getOrCompute } from '../../../base/collections/cache.ts'
 import type { Millis } from '../../../base/machine.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import type { Incident, LostQuorum } from './incident.ts'
-import { findMax, type NamedNode, type Observation, type Period } from './observation.ts'
-import type { Outage } from './outage-incidents.ts'
+import { findMax, type NamedNode, type Observation, type TimeSpan } from './observation.ts'
+import type { ChargedOutage } from './outage-incidents.ts'
 import type { TimelineItem } from './timeline.ts'
 
 /** A node that was absent or cut off settles within this time. */
@@ -29,7 +29,7 @@ export interface Disturbances {
  * @returns the incidents with their quorums
  */
 export function addLostQuorums(
-  outages: readonly Outage[],
+  outages: readonly ChargedOutage[],
   entries: readonly Observation[],
 ): Incident[] {
   const records = entries.filter(({ event }) => event === 'quorum.lost' || event === 'ring.frozen')
@@ -97,7 +97,7 @@ export class Involvement {
       }
   }
 
-  includes(hostId: HostId, { from, to }: Period): boolean {
+  includes(hostId: HostId, { from, to }: TimeSpan): boolean {
     const periods = this.periods.get(hostId) ?? []
     const period = periods[partitionPoint(periods, (each) => each.to < to)]
     return period !== undefined && period.from <= from

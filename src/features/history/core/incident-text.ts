@@ -6,7 +6,7 @@ import { formatSeconds } from '../../../base/text/quantity.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import type { Disturbances } from './consequences.ts'
 import type { Incident, LostQuorum } from './incident.ts'
-import type { KnownNode, NamedNode } from './observation.ts'
+import type { SurveyedNode, NamedNode } from './observation.ts'
 
 /** More observers than this are not named. */
 export const MAX_NAMED_OBSERVERS = 3
@@ -42,10 +42,10 @@ export function describeOwnEvent(
 }
 
 export class IncidentWording {
-  private readonly nodes: ReadonlyMap<HostId, KnownNode>
-  private readonly datacenters: ReadonlyMap<string | undefined, readonly KnownNode[]>
+  private readonly nodes: ReadonlyMap<HostId, SurveyedNode>
+  private readonly datacenters: ReadonlyMap<string | undefined, readonly SurveyedNode[]>
 
-  constructor(nodes: ReadonlyMap<HostId, KnownNode>) {
+  constructor(nodes: ReadonlyMap<HostId, SurveyedNode>) {
     this.nodes = nodes
     this.datacenters = Map.groupBy(nodes.values(), ({ dc }) => dc)
   }

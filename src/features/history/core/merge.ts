@@ -7,8 +7,8 @@ import { createIncident, type Incident } from './incident.ts'
 import { IncidentWording } from './incident-text.ts'
 import { findEvents, findFindings } from './local-incidents.ts'
 import { findMax, listObservations, splitWhere } from './observation.ts'
-import type { AgentHistory, KnownNode, Observation } from './observation.ts'
-import { findBrokenLinks, OutageFinder, type Outage } from './outage-incidents.ts'
+import type { AgentHistory, SurveyedNode, Observation } from './observation.ts'
+import { findBrokenLinks, OutageFinder, type ChargedOutage } from './outage-incidents.ts'
 import { findRingChanges, findWaits } from './ring-incidents.ts'
 import { readTestimony } from './testimony.ts'
 import { listItems, type TimelineItem } from './timeline.ts'
@@ -20,7 +20,7 @@ const REPEATS = { count: 3, gapMs: 60_000 }
 
 export interface MergeOptions {
   /** The members whose history was not read. */
-  readonly unread?: readonly KnownNode[]
+  readonly unread?: readonly SurveyedNode[]
   /** Entries outside this range are only evidence. */
   readonly since?: number
   readonly until?: number
@@ -77,8 +77,8 @@ export function mergeHistories(
   }
 }
 
-function indexVerdicts(outages: readonly Outage[]): Map<Observation, Outage> {
-  const index = new Map<Observation, Outage>()
+function indexVerdicts(outages: readonly ChargedOutage[]): Map<Observation, ChargedOutage> {
+  const index = new Map<Observation, ChargedOutage>()
   for (const outage of outages)
     for (const { entries } of outage.losses)
       for (const entry of entries)

@@ -11,7 +11,7 @@ import {
   overlaps,
   splitWhere,
   type NamedNode,
-  type Period,
+  type TimeSpan,
 } from './observation.ts'
 import type { Loss } from './testimony.ts'
 
@@ -20,15 +20,15 @@ const SAME_FAULT_MS: Millis = 10_000
 /** After a fault, members find each other again within this time. */
 export const RECOVERY_MS: Millis = 45_000
 
-export interface NetworkFault extends Period {
+export interface NetworkSplit extends TimeSpan {
   /** The smaller one first. */
   readonly sides: readonly [readonly NamedNode[], readonly NamedNode[]]
   readonly losses: readonly Loss[]
   readonly isEndSeen: boolean
 }
 
-export function findNetworkFaults(all: readonly Loss[]): NetworkFault[] {
-  const faults: NetworkFault[] = []
+export function findNetworkFaults(all: readonly Loss[]): NetworkSplit[] {
+  const faults: NetworkSplit[] = []
   const groups = groupLosses(all)
   for (let group = groups.pop(); group !== undefined; group = groups.pop()) {
     const first = takeEarliest(findBipartition(group) ?? findWorstSide(group), group)
@@ -82,7 +82,7 @@ function takeEarliest(side: ReadonlySet<HostId>, group: readonly Loss[]): Set<Ho
 }
 
 /** The median, because the last members are found again long after the network works. */
-function findEnd(losses: readonly Loss[]): Pick<NetworkFault, 'to' | 'isEndSeen'> {
+function findEnd(losses: readonly Loss[]): Pick<NetworkSplit, 'to' | 'isEndSeen'> {
   const ends = losses
     .filter(({ to, isEndSeen }) => isEndSeen || to === Infinity)
     .map(({ to }) => to)

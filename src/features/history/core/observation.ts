@@ -8,24 +8,24 @@ export interface NamedNode {
   readonly name: string
 }
 
-export interface KnownNode extends NamedNode {
+export interface SurveyedNode extends NamedNode {
   readonly dc?: string
   /** Whether it is down when the history is read. */
   readonly isDown?: boolean
 }
 
 /** In epoch milliseconds. */
-export interface Period {
+export interface TimeSpan {
   readonly from: number
   readonly to: number
 }
 
-export interface AgentHistory extends KnownNode {
+export interface AgentHistory extends SurveyedNode {
   readonly entries: readonly RecordedEntry[]
   /** The times of earlier entries may be wrong, because its clock has been set. */
   readonly uncertainUntil?: number
   /** When it may lack stalls, starts or stops. That it recorded none is then no evidence. */
-  readonly gaps?: readonly Period[]
+  readonly gaps?: readonly TimeSpan[]
 }
 
 /** An entry, with the agent that recorded it. */
@@ -44,10 +44,10 @@ const NEGLIGIBLE_OFFSET_MS = 1000
  * @param offset how far the agent's clock is ahead today
  */
 export function convertHistory(
-  node: KnownNode,
+  node: SurveyedNode,
   { text, clockSetAt, startedAt }: Pick<HistoryExcerpt, 'text' | 'clockSetAt' | 'startedAt'>,
   offset: number,
-  gaps: readonly Period[],
+  gaps: readonly TimeSpan[],
 ): AgentHistory {
   const entries = splitLines(text).flatMap((line) => parseEntry(line) ?? [])
   // The offset of today may not be that of an earlier run.
@@ -83,7 +83,7 @@ export function readTag({ tags }: Pick<RecordedEntry, 'tags'>, key: string): str
   return tags?.find((tag) => tag.startsWith(`${key}=`))?.slice(key.length + 1)
 }
 
-export function overlaps(a: Period, b: Period): boolean {
+export function overlaps(a: TimeSpan, b: TimeSpan): boolean {
   return a.from <= b.to && b.from <= a.to
 }
 

@@ -13,10 +13,10 @@ import { getOrCompute } from '../../../base/collections/cache.ts'
 import type { Millis } from '../../../base/machine.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import { createIncident, type Incident } from './incident.ts'
-import { findNetworkFaults, findUsualStart, takeRest, type NetworkFault } from './network-faults.ts'
+import { findNetworkFaults, findUsualStart, takeRest, type NetworkSplit } from './network-faults.ts'
 import { findMax, findMin, splitWhere } from './observation.ts'
-import type { KnownNode, NamedNode, Observation, Period } from './observation.ts'
-import type { Absence, Loss, Testimony } from './testimony.ts'
+import type { SurveyedNode, NamedNode, Observation, TimeSpan } from './observation.ts'
+import type { NodeAbsence, Loss, Testimony } from './testimony.ts'
 
 /** Covers the error of the clocks, and the time until a node that runs again has refuted. */
 const TOLERANCE_MS: Millis = 2500
@@ -28,7 +28,7 @@ const SAME_START_MS: Millis = 3000
 const SAME_RETURN_MS: Millis = 120_000
 
 /** An incident with its evidence. */
-export interface Outage {
+export interface ChargedOutage {
   readonly incident: Incident
   readonly losses: readonly Loss[]
   /** The nodes' own stalls, stops and starts. */
@@ -37,11 +37,11 @@ export interface Outage {
 
 export class OutageFinder {
   private readonly testimonies: ReadonlyMap<HostId, Testimony>
-  private readonly nodes: ReadonlyMap<HostId, KnownNode>
+  private readonly nodes: ReadonlyMap<HostId, SurveyedNode>
   /** When any agent saw each member come up, or learned that it is gone; in order. */
   private readonly returns: ReadonlyMap<HostId, readonly Observation[]>
 
-  constructor(testimonies: readonly Testimony[], nodes: ReadonlyMap<HostId, KnownNode>) {
+  constructor(testimonies: readonly Testimony[], nodes: ReadonlyMap<HostId, SurveyedNode>) {
     this.testimonies = new Map(testimonies.map((each) => [each.agent.hostId, each]))
     this.nodes = nodes
     const returns = testimonies.flatMap(({ entries }) =>
@@ -53,7 +53,7 @@ export class OutageFinder {
     )
   }
 
-  find(): Outage[] {
+  find(): ChargedOutage[] {
     const testimonies = [...this.testimonies.values()]
     const unexplained = testimonies
       .flatMap(({ losses }) => losses)
@@ -111,8 +111,8 @@ export class OutageFinder {
    * also counts as a stop, so that takes most of the observers.
    * @param losses of one subject, oldest first
    */
-  private findWitnessed(losses: readonly Loss[]): Absence[] {
-    const absences: Absence[] = []
+  private findWitnessed(losses: readonly Loss[]): NodeAbsence[] {
+    const absences: NodeAbsence[] = []
     for (const [i, loss] of losses.entries()) {
       const { cause, from, subject: node } = loss
       if ((cause !== 'crash' && cause !== 'stop') || loss.entries.length === 0) continue
@@ -127,7 +127,7 @@ export class OutageFinder {
   }
 
   /** @param losses of one subject, oldest first */
-  private describeSilences(losses: readonly Loss[]): Outage[] {
+  private describeSilences(losses: readonly Loss[]): ChargedOutage[] {
     const getEnd = (loss: Loss): number =>
       loss.isEndSeen ? loss.to : Math.max(loss.to, this.findEnd(loss))
     let until = -Infinity
@@ -150,7 +150,7 @@ export class OutageFinder {
     })
   }
 
-  private describeFault(fault: NetworkFault): Outage & { losses: Loss[] } {
+  private describeFault(fault: NetworkSplit): ChargedOutage & { losses: Loss[] } {
     const { from: start, to: end, isEndSeen, losses } = fault
     const [smaller, larger] = fault.sides
     const lost = new Set(losses.map(({ subject }) => subject.hostId))
@@ -165,7 +165,7 @@ export class OutageFinder {
   }
 
   /** Counts the nodes that are not known to have been absent throughout. */
-  private countRunning({ from, to }: Period): number {
+  private countRunning({ from, to }: TimeSpan): number {
     const wasAbsent = (hostId: HostId): boolean => {
       const absences = this.testimonies.get(hostId)?.absences ?? []
       const absence = absences[partitionPoint(absences, (each) => each.to < to)]
@@ -184,17 +184,17 @@ export class OutageFinder {
  * @param absences in the order of their ends
  * @returns what is left unexplained
  */
-function explain(loss: Loss, absences: readonly Absence[]): Loss[] {
+function explain(loss: Loss, absences: readonly NodeAbsence[]): Loss[] {
   const isRest = loss.entries.length === 0
   const earliestEnd = isRest ? loss.downAt : loss.downAt - TOLERANCE_MS
-  const fits = ({ cause, from, to }: Absence): boolean => {
+  const fits = ({ cause, from, to }: NodeAbsence): boolean => {
     if (cause === 'stall') return to - from >= MIN_STALL_MS && from <= loss.downAt
     // Of a run whose end is not known, a silence is the end only if it lasts until the next start.
     const isKnown = cause === 'stop' || cause === 'crash'
     const isLasting = loss.to >= to - TOLERANCE_MS || (loss.cause === 'crash' && !loss.isEndSeen)
     return from <= loss.downAt + TOLERANCE_MS && (isKnown || isLasting)
   }
-  let best: Absence | undefined
+  let best: NodeAbsence | undefined
   for (let i = partitionPoint(absences, ({ to }) => to <= earliestEnd); i < absences.length; i++) {
     const absence = absences[i]
     if (absence === undefined) break
@@ -214,7 +214,7 @@ function explain(loss: Loss, absences: readonly Absence[]): Loss[] {
  * Dates the end of a run that was not recorded by a proof of its crash, or else by most witnesses.
  * @returns the losses from before that, which the absence no longer explains
  */
-function releaseEarlierLosses({ cause, losses }: Absence): Loss[] {
+function releaseEarlierLosses({ cause, losses }: NodeAbsence): Loss[] {
   if (cause !== 'unrecorded' && cause !== 'unknown') return []
   const seen = losses.filter((loss) => loss.entries.length > 0 && loss.cause !== 'unmet')
   const proofs = seen.filter((loss) => loss.cause === 'crash')
@@ -229,7 +229,10 @@ function releaseEarlierLosses({ cause, losses }: Absence): Loss[] {
  * A node that cannot testify was on one side of a fault if the other side alone lost it, for just
  * that time. The incident then only says who could not reach whom.
  */
-function joinSides(network: readonly Outage[], silences: readonly Outage[]): Outage[] {
+function joinSides(
+  network: readonly ChargedOutage[],
+  silences: readonly ChargedOutage[],
+): ChargedOutage[] {
   const faults = network.toSorted((a, b) => a.incident.start - b.incident.start)
   const separate = silences.filter(({ incident: silence, losses }) => {
     const index = partitionPoint(
@@ -260,9 +263,16 @@ function joinSides(network: readonly Outage[], silences: readonly Outage[]): Out
 }
 
 /** A stall is an incident only if it caused a down. */
-function describeAbsence({ node, cause, from, to: end, entries, losses }: Absence): Outage[] {
+function describeAbsence({
+  node,
+  cause,
+  from,
+  to: end,
+  entries,
+  losses,
+}: NodeAbsence): ChargedOutage[] {
   const verdicts = losses.filter((loss) => loss.entries.length > 0)
-  const toOutage = (fields: Pick<Incident, 'start'> & Partial<Incident>): Outage[] => {
+  const toOutage = (fields: Pick<Incident, 'start'> & Partial<Incident>): ChargedOutage[] => {
     const evidence = [...entries, ...listEntries(losses)]
     const incident = createIncident(
       { kind: 'down', end, nodes: [node], cause, ...fields },
@@ -298,10 +308,14 @@ function describeAbsence({ node, cause, from, to: end, entries, losses }: Absenc
 }
 
 /** Joins the outages of nodes that failed together, and the first starts of those that started together. */
-function joinSimultaneous(outages: readonly Outage[]): Outage[] {
-  const getKey = ({ incident: { kind, cause, startsAfter } }: Outage): string =>
+function joinSimultaneous(outages: readonly ChargedOutage[]): ChargedOutage[] {
+  const getKey = ({ incident: { kind, cause, startsAfter } }: ChargedOutage): string =>
     `${kind} ${cause} ${startsAfter === undefined}`
-  const isSeparate = ({ incident }: Outage, previous: Outage, first: Outage): boolean => {
+  const isSeparate = (
+    { incident }: ChargedOutage,
+    previous: ChargedOutage,
+    first: ChargedOutage,
+  ): boolean => {
     const { kind, cause, start, end, startsAfter, nodes } = incident
     if (nodes[0]?.hostId === first.incident.nodes[0]?.hostId) return true
     const delay = start - previous.incident.start
@@ -351,7 +365,7 @@ export function findBrokenLinks(testimonies: readonly Testimony[]): Incident[] {
   )
 }
 
-function indexCutOff<T extends Outage>(outages: readonly T[]): Map<HostId, T[]> {
+function indexCutOff<T extends ChargedOutage>(outages: readonly T[]): Map<HostId, T[]> {
   const index = new Map<HostId, T[]>()
   for (const outage of outages.filter(
     ({ incident }) => incident.kind === 'cut-off' || incident.cause === 'mutual',

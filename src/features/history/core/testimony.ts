@@ -4,10 +4,10 @@
  */
 import type { Millis } from '../../../base/machine.ts'
 import { findMax, overlaps, splitWhere } from './observation.ts'
-import type { AgentHistory, NamedNode, Observation, Period } from './observation.ts'
+import type { AgentHistory, NamedNode, Observation, TimeSpan } from './observation.ts'
 
 /** A time in which a node did not run. `to` is infinite while it lasts. */
-export interface Absence extends Period {
+export interface NodeAbsence extends TimeSpan {
   readonly node: NamedNode
   /** After `unrecorded` and `unknown`, `from` is only the last time at which it is known to have run. */
   readonly cause: 'stall' | 'crash' | 'stop' | 'unrecorded' | 'unknown'
@@ -18,7 +18,7 @@ export interface Absence extends Period {
 }
 
 /** A time in which an observer had a member down, or a link broken. `to` is infinite while it lasts. */
-export interface Loss extends Period {
+export interface Loss extends TimeSpan {
   readonly observer: AgentHistory
   readonly subject: NamedNode
   /** The time of the verdict. The silence began at `from`. */
@@ -35,11 +35,11 @@ export interface Testimony {
   readonly agent: AgentHistory
   readonly entries: readonly Observation[]
   /** In the order of their ends. */
-  readonly absences: readonly Absence[]
+  readonly absences: readonly NodeAbsence[]
   readonly losses: readonly Loss[]
   readonly links: readonly Loss[]
   /** When it may have been absent without recording that. */
-  readonly gaps: readonly Period[]
+  readonly gaps: readonly TimeSpan[]
 }
 
 /** A process that runs for less between two stalls hardly answers. */
@@ -52,7 +52,7 @@ export function readTestimony(agent: AgentHistory, entries: readonly Observation
   const members = new LossTracker(agent)
   const links = new LossTracker(agent)
   const stalls: Observation[] = []
-  const runEnds: Absence[] = []
+  const runEnds: NodeAbsence[] = []
   let stop: Observation | undefined
   let unstopped: Observation | undefined
   let seenAt = -Infinity
@@ -103,7 +103,7 @@ function describeRunEnd(
   stop: Observation | undefined,
   unstopped: Observation | undefined,
   seenAt: number,
-): Absence {
+): NodeAbsence {
   const { agent: node, time: to } = start
   if (stop) return { node, cause: 'stop', from: stop.time, to, entries: [stop, start], losses: [] }
   const from = Math.max(
@@ -115,7 +115,7 @@ function describeRunEnd(
   return { node, cause, from, to, entries: [start], losses: [] }
 }
 
-function joinStalls(node: NamedNode, stalls: readonly Observation[]): Absence[] {
+function joinStalls(node: NamedNode, stalls: readonly Observation[]): NodeAbsence[] {
   return splitWhere(
     stalls,
     (stall, previous) => stall.time - stall.millis - previous.time > MIN_RUN_MS,
