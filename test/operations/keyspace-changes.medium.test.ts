@@ -14,6 +14,9 @@ import { MAX_REQUESTS_PER_NODE, type RingChange } from '../../src/cluster/change
 import { encodeLoad, hashKeyspace } from '../../src/cluster/changes/wire/load-metadata.ts'
 import { findKeyspace } from '../../src/cluster/keyspace.ts'
 import { listDropEpochs } from '../../src/cluster/plan/supersession.ts'
+import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
+import { encodeRecord } from '../../src/cluster/record/record-codec.ts'
+import { ANY_KEYSPACE } from '../../src/cluster/record/record.ts'
 import { decide } from '../../src/operations/decide.ts'
 import type { OperatorRequest } from '../../src/operations/request.ts'
 import { networkTopologyStrategy } from '../../src/ring/replication.ts'
@@ -82,7 +85,8 @@ test.each([0, 500, 2000, 20_000])(
 
 test.each([
   { replicas: 3, historyEpochs: 256, acceptDataLoss: false, status: 202 },
-  { replicas: 3, historyEpochs: 1, acceptDataLoss: false, status: 409 },
+  { replicas: 3, historyEpochs: 1, acceptDataLoss: false, status: 202 },
+  { replicas: 1, historyEpochs: 1, acceptDataLoss: false, status: 409 },
   { replicas: 1, historyEpochs: 256, acceptDataLoss: true, status: 202 },
 ])(
   'the reuse of a name beside one member that is down: %j',
@@ -134,11 +138,13 @@ test('a command that is refused after its wait for the drop leaves a warning', a
   expect(findShop()).toBeUndefined()
 })
 
-test('a name is not reused beside a member that was cut off before the oldest known decision', async () => {
-  const { cluster, world, send, getRecord, isolate } = await createRing(
-    { dc1: 1 },
-    { ring: configurationOf({ historyEpochs: 1 }).ring },
+/** Drops `shop` while n3 is cut off, and then decides requests until only the list of drops names it. */
+async function dropAndForget(replicas: number, featureLevel = MAX_FEATURE_LEVEL) {
+  const ring = await createRing(
+    { dc1: replicas },
+    { ring: configurationOf({ historyEpochs: 1 }).ring, featureLevel },
   )
+  const { cluster, world, send, getRecord, isolate } = ring
   isolate('n3')
   await send({ ...DROP, acceptDataLoss: true })
   const { sources } = cluster.agent('n1')
@@ -150,9 +156,40 @@ test('a name is not reused beside a member that was cut off before the oldest kn
     await cluster.waitFor(() => sources.ring().pendingRequests.length === 0)
   }
   await cluster.waitFor(() => cluster.member('n3').liveness === 'down')
+  return ring
+}
+
+test('a member that has missed any number of changes holds up only the name that it may serve, until it returns', async () => {
+  const { world, send, heal } = await dropAndForget(1)
+  for (const replicas of [1, 3]) {
+    expect(await send(create(replicas))).toMatchObject(UNREACHED)
+    const other = { ...create(replicas), keyspace: `other${replicas}` }
+    expect(await send(other)).toMatchObject({ status: 202 })
+  }
+  heal()
+  await world.runAsync(60_000)
+  expect(await send(create(3))).toMatchObject({ status: 202 })
+})
+
+test('one replica of three holds up no name, however old the drop is', async () => {
+  const { send } = await dropAndForget(3)
+  expect(await send(create(1))).toMatchObject({ status: 202 })
+})
+
+test('at the previous level, a forgotten keyspace is taken to have had the new replication', async () => {
+  const { send, getRecord } = await dropAndForget(1, BASE_FEATURE_LEVEL)
+  expect(getRecord().record.drops).toBeUndefined()
   expect(await send(create(1))).toMatchObject(UNREACHED)
-  // One replica of three is no quorum, so a member that is long dead does not hold up every create.
   expect(await send({ ...create(3), keyspace: 'other' })).toMatchObject({ status: 202 })
+})
+
+test('a member that may lack a drop without a name holds up every name', async () => {
+  const { cluster, getRecord } = await dropAndForget(1)
+  const { record } = getRecord()
+  const drops = assertDefined(record.drops, 'drops').map((it) => ({ ...it, name: ANY_KEYSPACE }))
+  const current = encodeRecord({ ...record, drops })
+  const state = { ...readClusterState(cluster.agent('n1').sources), current }
+  expect(decide({ ...create(3), keyspace: 'other' }, state)).toMatchObject(UNREACHED.body.error)
 })
 
 test('a member that had applied the drop holds up no create, even after a restart of all others', async () => {

@@ -13,6 +13,7 @@ import { startMove, findGroupsWithoutQuorum, getMoveValues } from './stages.ts'
 import { findBalanceKeyspace, getRingChanges, getTokenRing } from './layout.ts'
 import { createMove } from './membership.ts'
 import { listUnmentionedDatacenters, withZeroFactors } from './omitted-datacenters.ts'
+import { rememberDrop } from './past-drops.ts'
 import { withBalanceKeyspace } from './setting-changes.ts'
 import {
   createCommandStep,
@@ -130,14 +131,18 @@ export function planAlterKeyspace(
 }
 
 export function planDropKeyspace(record: RingRecord, name: string): RequestDecision {
-  const keyspaces = record.keyspaces.filter((keyspace) => keyspace.name !== name)
-  if (keyspaces.length === record.keyspaces.length)
+  const dropped = record.keyspaces.find((keyspace) => keyspace.name === name)
+  if (dropped === undefined)
     return noEffect(
       { code: 'keyspace.not-found', keyspace: name },
       createCommandStep('to list the keyspaces', 'keyspace', 'list'),
     )
   const next = findBalanceKeyspace(record)?.name === name ? withBalanceKeyspace(record, '') : record
-  return acceptChange({ ...next, keyspaces }, { code: 'keyspace.dropped', keyspace: name })
+  const keyspaces = record.keyspaces.filter((keyspace) => keyspace !== dropped)
+  return acceptChange(rememberDrop({ ...next, keyspaces }, dropped), {
+    code: 'keyspace.dropped',
+    keyspace: name,
+  })
 }
 
 function keyspaceCommand(

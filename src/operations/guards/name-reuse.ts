@@ -8,7 +8,13 @@ import type { RingChange } from '../../cluster/change-request.ts'
 import { findKeyspace } from '../../cluster/keyspace.ts'
 import { createCommandStep } from '../../cluster/plan/step.ts'
 import { listDropEpochs } from '../../cluster/plan/supersession.ts'
-import { isTieBreaker, type RecordMember, type RingRecord } from '../../cluster/record/record.ts'
+import { hasFeature } from '../../cluster/record/features.ts'
+import {
+  ANY_KEYSPACE,
+  isTieBreaker,
+  type RecordMember,
+  type RingRecord,
+} from '../../cluster/record/record.ts'
 import { listDownMembers } from '../../reports/cluster-description.ts'
 import { formatReplicationOption } from '../../ring/replication.ts'
 import { refuse, type OperatorRefusal } from '../decision.ts'
@@ -16,8 +22,13 @@ import type { ChangeFlags, StateInRing } from '../request.ts'
 import { listInQuorums, OVERRIDE_FLAG, storesRows } from './unreached-replicas.ts'
 
 type Creation = Extract<RingChange, { kind: 'create' }>
-/** The record before each drop, by the drop's epoch. The history may lack that record. */
-type Drops = ReadonlyMap<number, RingRecord | undefined>
+
+interface Drop {
+  /** A member that has not applied this epoch may lack the drop. */
+  readonly epoch: number
+  /** The record before the drop if the history has it, or else the fewest members that made a quorum. */
+  readonly before: RingRecord | number
+}
 
 export function refuseReusedName(
   change: RingChange,
@@ -35,11 +46,11 @@ export function refuseReusedName(
     return undefined
   const down = listDownMembers(record, state.view)
   const drops = findDrops(keyspace, state)
-  const list = (members: readonly RecordMember[], among: Drops): string[] =>
+  const list = (members: readonly RecordMember[], among: readonly Drop[]): string[] =>
     listUnawareReplicas(members, among, keyspace, state)
   const lasting =
     refuseCreation(change, list(down, drops), 'known') ??
-    refuseCreation(change, list(down, assumeForgottenDrop(change, state)), 'assumed')
+    refuseCreation(change, list(down, listUnnamedDrops(change, state)), 'assumed')
   if (lasting !== undefined) return lasting
   const transient = refuseCreation(change, list(record.members, drops), 'known')
   return transient && { ...transient, isTransient: true }
@@ -79,42 +90,60 @@ function refuseCreation(
 /** Names those of the members that lack a drop of the keyspace, and could meet a quorum level of it. */
 function listUnawareReplicas(
   members: readonly RecordMember[],
-  drops: Drops,
+  drops: readonly Drop[],
   keyspace: string,
   state: StateInRing,
 ): string[] {
   const { peers, absentEpochs } = state.ring
   const epochs = new Map(peers.map(({ hostId, epoch }) => [hostId, epoch]))
   const others = members.filter((each) => each.hostId !== state.view.self && !isTieBreaker(each))
-  const replicas = [...drops].flatMap(([epoch, before]) => {
+  const replicas = drops.flatMap(({ epoch, before }) => {
     const unaware = others.filter(
       ({ hostId }) => Math.max(epochs.get(hostId) ?? 0, absentEpochs?.get(hostId) ?? 0) < epoch,
     )
-    return before === undefined ? unaware : listInQuorums(unaware, keyspace, before)
+    if (typeof before !== 'number') return listInQuorums(unaware, keyspace, before)
+    return unaware.length >= before ? unaware : []
   })
   return [...new Set(replicas)].map(({ name }) => name).sort(compareNatural)
 }
 
-/**
- * Returns the latest drop that would have left no trace in the record or the history. Its keyspace is
- * taken to have had the requested replication: otherwise one dead member would hold up every create.
- */
-function assumeForgottenDrop({ name, replication }: Creation, state: StateInRing): Drops {
+/** Returns the drops that may have been of this keyspace, and are older than the decisions and the history. */
+function listUnnamedDrops({ name, replication }: Creation, state: StateInRing): Drop[] {
   const { record } = state.current
-  const epoch = Math.min(record.horizon, state.ring.history[0]?.record.epoch ?? record.epoch)
-  return new Map([[epoch, { ...record, keyspaces: [{ name, replication, born: 0 }] }]])
+  const latest = Math.min(record.horizon, getOldestEpoch(state))
+  // The previous release's record lists no drops, so one dead member would hold up every create.
+  if (!hasFeature(record.features, 'pastDrops'))
+    return [{ epoch: latest, before: { ...record, keyspaces: [{ name, replication, born: 0 }] } }]
+  return listPastDrops(record, ANY_KEYSPACE, latest)
 }
 
-function findDrops(keyspace: string, { current, ring }: StateInRing): Drops {
-  const drops = new Map<number, RingRecord | undefined>()
-  for (const epoch of listDropEpochs(current.record, keyspace)) drops.set(epoch, undefined)
+function findDrops(keyspace: string, state: StateInRing): Drop[] {
+  const { record: current } = state.current
+  const drops = new Map<number, Drop['before']>()
+  for (const epoch of listDropEpochs(current, keyspace)) drops.set(epoch, 1)
+  for (const { name, epoch, quorum } of current.drops ?? [])
+    if (name === keyspace && drops.has(epoch)) drops.set(epoch, quorum)
   const getBirth = ({ keyspaces }: RingRecord) =>
     keyspaces.find(({ name }) => name === keyspace)?.born
   let before: RingRecord | undefined
-  for (const { record } of ring.history) {
+  for (const { record } of state.ring.history) {
     const born = before && getBirth(before)
-    if (born !== undefined && born !== getBirth(record)) drops.set(record.epoch, before)
+    if (before && born !== undefined && born !== getBirth(record)) drops.set(record.epoch, before)
     before = record
   }
+  return [
+    ...Array.from(drops, ([epoch, before]) => ({ epoch, before })),
+    ...listPastDrops(current, keyspace, getOldestEpoch(state)),
+  ]
+}
+
+/** @param latest the epoch after which more exact sources know all drops */
+function listPastDrops({ drops = [] }: RingRecord, keyspace: string, latest: number): Drop[] {
   return drops
+    .filter(({ name }) => name === keyspace)
+    .map(({ epoch, quorum }) => ({ epoch: Math.min(epoch, latest), before: quorum }))
+}
+
+function getOldestEpoch({ ring, current }: StateInRing): number {
+  return (ring.history[0] ?? current).record.epoch
 }
