@@ -3,12 +3,13 @@ import { assert } from '../base/assert.ts'
 import { NEVER, type Millis } from '../base/machine.ts'
 import type { HostId } from '../gossip/identity.ts'
 import { majority } from '../cluster/record/record.ts'
+import type { HolderCheck } from './holder-check.ts'
 import type { LockReply } from './lock-message.ts'
 import type { LockValue, SessionId } from './lock.ts'
 
 export type PrepareReply = Extract<LockReply, { readonly kind: 'promise' }>
 
-type RemoteGrant = LockValue & { readonly holder: NonNullable<LockValue['holder']> }
+export type RemoteGrant = LockValue & { readonly holder: NonNullable<LockValue['holder']> }
 
 type AttemptGoal =
   | { readonly kind: 'acquire' }
@@ -55,6 +56,7 @@ export interface Attempt {
   readonly nacked: Set<HostId>
   /** The grant of another agent that this attempt is waiting on. */
   blockingGrant: RemoteGrant | null
+  holderCheck: HolderCheck | null
   proposed: LockValue | null
   /** A lease that a majority of the current acceptors had revoked before this ballot began. */
   revoked: SessionId | null
@@ -80,6 +82,7 @@ export function createAttempt(name: string, goal: AttemptGoal, note: string): At
     accepted: new Set(),
     nacked: new Set(),
     blockingGrant: null,
+    holderCheck: null,
     proposed: null,
     revoked: null,
     failures: 0,

@@ -61,7 +61,12 @@ export class CallerQueues {
   }
 
   listRequests(): readonly AcquireRequest[] {
-    return [...this.callers.values()].map(({ claim, name, note }) => ({ claim, name, note }))
+    return [...this.callers.values()].map(({ claim, name, note, isTry }) => ({
+      claim,
+      name,
+      note,
+      isTry,
+    }))
   }
 
   get(claim: number): Caller | undefined {

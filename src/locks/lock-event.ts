@@ -25,6 +25,8 @@ export interface AcquireRequest {
   readonly name: string
   /** A description of the requester, for display; at most `MAX_LOCK_NOTE_BYTES` bytes. */
   readonly note: string
+  /** Whether the caller gives up at its first `lock.waiting`. */
+  readonly isTry?: boolean | undefined
 }
 
 /** Operations on a value register. The resulting event carries the same `query` ID. */

@@ -209,6 +209,9 @@ const LockBody = union({
     /** Null if the register still has the token `knownToken`. */
     value: nullable(LockValue),
   },
+  /** Asks the agent of `session` whether it still holds a grant. If not, that agent releases it again. */
+  holderQuery: { name: lockName, token: varint, session: SessionId },
+  holderStatus: { name: lockName, token: varint, isHeld: flag },
 })
 export type LockBody = Infer<typeof LockBody>
 export type LockBodyByKind<Kind extends LockBody['kind']> = Extract<

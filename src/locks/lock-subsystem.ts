@@ -23,7 +23,7 @@ import {
 } from './lock-message.ts'
 import { LockOutbox, type LockEnvelope, type LockTransport } from './lock-outbox.ts'
 import { LockQueries } from './lock-queries.ts'
-import { LockProposer, type LockProposerOptions } from './proposer.ts'
+import { LockProposer, type LockProposerOptions, type ProposerMembers } from './proposer.ts'
 import { computeStartupGrace } from './timing.ts'
 import { ValueRegisters } from './value-registers.ts'
 
@@ -35,10 +35,8 @@ export interface LocksOptions extends LockAcceptorOptions, LockProposerOptions {
   readonly members: LockMembers
 }
 
-export interface LockMembers extends AcceptorMembers {
+export interface LockMembers extends AcceptorMembers, ProposerMembers {
   addressOf(hostId: HostId): Address | undefined
-  /** Whether a member is present in the cluster, according to the local view. */
-  isPresent(hostId: HostId): boolean
 }
 
 type ReceiveResult =
@@ -280,7 +278,10 @@ export class Locks {
       return HANDLED
     }
     this.proposer.expireLease(now)
-    if (!isFromVoter || body.kind === 'registerPage') this.acceptor.handleMessage(message, via, now)
+    if (body.kind === 'holderQuery' || body.kind === 'holderStatus')
+      this.proposer.handleMessage(head.sender, body, now)
+    else if (!isFromVoter || body.kind === 'registerPage')
+      this.acceptor.handleMessage(message, via, now)
     else if (body.kind === 'newerConfiguration') this.acceptor.handleProbeReply(head.sender)
     else if (body.kind === 'listed' || body.kind === 'inspected')
       this.queries.handleReply(head.sender, body)

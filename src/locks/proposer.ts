@@ -11,7 +11,8 @@
  * - Wait. If another agent holds the lock, the proposer waits until a voter reports it free, or
  *   until the voters have revoked the holder's expired session (`lease-watcher.ts`). Callers are
  *   notified that the lock is held only after the voters confirm a live lease; otherwise a caller
- *   that tries once would give up on a dead holder's lock.
+ *   that tries once would give up on a dead holder's lock. For such a caller, the holder's agent
+ *   is asked too (`holder-check.ts`).
  * - Release. The proposer proposes an empty holder. Unlike in basic Paxos, each acceptance includes
  *   a promise for the next ballot. For example, a grant in ballot 7 is released with `accept` in
  *   ballot 8 and acquired again with `accept` in ballot 9, both without `prepare`.
@@ -24,6 +25,7 @@ import { BoundedMap } from '../base/collections/bounded-map.ts'
 import { NEVER, type Millis } from '../base/machine.ts'
 import type { Random } from '../base/random.ts'
 import type { HostId } from '../gossip/identity.ts'
+import { hasFeature } from '../cluster/record/features.ts'
 import { isQuorum, majority, type LockVoters } from '../cluster/record/record.ts'
 import {
   createAttempt,
@@ -33,9 +35,11 @@ import {
   countRevocations,
   mayLearnMore,
   type PrepareReply,
+  type RemoteGrant,
   type Attempt,
 } from './attempt.ts'
 import { CallerQueues, type LockLossReason } from './caller-queues.ts'
+import { judgeGrant } from './holder-check.ts'
 import { LeaseWatcher } from './lease-watcher.ts'
 import { Lease } from './lease.ts'
 import type { AcquireRequest, AcquireWaitReason } from './lock-event.ts'
@@ -88,6 +92,13 @@ type Outcome =
       readonly value: LockValue | null
     }
 
+export interface ProposerMembers extends LockWallClock {
+  /** Whether a member is present in the cluster, according to the local view. */
+  isPresent(hostId: HostId): boolean
+  /** The ring's feature level, which all agents support. */
+  readonly featureLevel: number
+}
+
 export interface LockProposerOptions {
   readonly self: HostId
   /** How long a session of this agent stays valid after its last renewal. */
@@ -98,13 +109,13 @@ export interface LockProposerOptions {
    */
   readonly isNew: boolean
   readonly random: Random
-  readonly members: LockWallClock
+  readonly members: ProposerMembers
 }
 
 export class LockProposer {
   private readonly self: HostId
   private readonly ttl: Millis
-  private readonly members: LockWallClock
+  private readonly members: ProposerMembers
   private readonly outbox: LockOutbox
   private readonly random: Random
   private readonly lease: Lease
@@ -203,6 +214,10 @@ export class LockProposer {
           else this.reportRemoteHolder(name, now)
         return
       }
+      case 'holderQuery':
+        return this.handleHolderQuery(from, body, now)
+      case 'holderStatus':
+        return this.handleHolderStatus(body, now)
       default:
     }
   }
@@ -572,14 +587,61 @@ export class LockProposer {
    * have expired.
    */
   private reportRemoteHolder(name: string, now: Millis): void {
-    const { phase, blockingGrant } = this.attempts.get(name) ?? {}
-    if (
-      phase !== 'wait' ||
-      !blockingGrant ||
-      this.leaseWatcher.isInDoubt(blockingGrant.holder.session, now)
-    )
-      return
-    this.outcomes.push({ kind: 'waiting', name, why: 'held', value: blockingGrant })
+    const attempt = this.attempts.get(name)
+    const grant = attempt?.blockingGrant
+    if (attempt?.phase !== 'wait' || !grant) return
+    const why = this.checkHolder(attempt, grant, now)
+    if (why === undefined || this.leaseWatcher.isInDoubt(grant.holder.session, now)) return
+    this.outcomes.push({ kind: 'waiting', name, why, value: why === 'held' ? grant : null })
+  }
+
+  /** Returns what to tell the callers; nothing while the holder's agent has yet to confirm the grant. */
+  private checkHolder(
+    attempt: Attempt,
+    { token, holder: { session } }: RemoteGrant,
+    now: Millis,
+  ): AcquireWaitReason | undefined {
+    const { name } = attempt
+    const { members } = this
+    // A caller that waits gets the lock in any case, because the voters pass its request to the holder.
+    if (this.callers.getFirst(name)?.isTry !== true) return 'held'
+    if (!hasFeature(members.featureLevel, 'holderQuery') || !members.isPresent(session.host))
+      return 'held'
+    const verdict = judgeGrant(token, attempt.holderCheck, now)
+    if (!('check' in verdict)) return verdict.kind
+    if (verdict.kind === 'query')
+      this.outbox.sendMessage(session.host, { kind: 'holderQuery', name, token, session })
+    attempt.holderCheck = verdict.check
+    this.scheduleRetry(attempt, Math.min(attempt.retryAt, verdict.check.deadline))
+    return undefined
+  }
+
+  private handleHolderQuery(
+    from: HostId,
+    { name, token, session }: LockBodyByKind<'holderQuery'>,
+    now: Millis,
+  ): void {
+    const attempt = this.attempts.get(name)
+    // Work may still run under the locks of another process, or of a session that has just ended.
+    const isKnown =
+      session.host === this.self &&
+      session.generation === this.generation &&
+      now >= this.lease.opensAt
+    const isHeld = !isKnown || this.held.has(name) || attempt?.goal.kind === 'acquire'
+    if (!isHeld && attempt === undefined) this.releaseOrphanedGrant(name, token, now)
+    this.outbox.sendMessage(from, { kind: 'holderStatus', name, token, isHeld })
+  }
+
+  private handleHolderStatus(
+    { name, token, isHeld }: LockBodyByKind<'holderStatus'>,
+    now: Millis,
+  ): void {
+    const check = this.attempts.get(name)?.holderCheck
+    if (check?.token !== token) return
+    check.isHeld = isHeld
+    if (isHeld) this.reportRemoteHolder(name, now)
+    // Another agent may have the lock by now, and the voters notify only the first waiters.
+    else this.rereadRegister(name, false, now)
   }
 
   private stopWaiting(attempt: Attempt): void {

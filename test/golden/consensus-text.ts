@@ -92,6 +92,10 @@ export function describeLockMessage(body: LockBody): DescribedMessage {
         kind: 'leases',
         text: `${body.revoke ? 'revoke' : 'query'} session of ${body.session.host}`,
       }
+    case 'holderQuery':
+      return { kind: 'leases', text: `query grant ${body.token} of ${body.name}` }
+    case 'holderStatus':
+      return { kind: 'leases', text: `grant ${body.token} is ${body.isHeld ? 'held' : 'released'}` }
     case 'leaseStatus': {
       const ending = body.revoke ? 'is revoked' : 'has expired'
       const status = body.remainingMs > 0 ? `has ${body.remainingMs} ms left` : ending

@@ -61,6 +61,8 @@ const bodies: Readonly<Record<LockBody['kind'], fc.Arbitrary<LockBody>>> = {
     requests: fc.array(request),
   }),
   replies: fc.record({ kind: fc.constant('replies'), generation: count, replies: fc.array(reply) }),
+  holderQuery: fc.record({ kind: fc.constant('holderQuery'), name, token: count, session }),
+  holderStatus: fc.record({ kind: fc.constant('holderStatus'), name, token: count, isHeld: flag }),
   leaseQuery: fc.record({ kind: fc.constant('leaseQuery'), session, revoke: flag }),
   leaseStatus: fc.record({
     kind: fc.constant('leaseStatus'),

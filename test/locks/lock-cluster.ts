@@ -49,9 +49,9 @@ export class LockCluster {
    * Requests lock `name` on agent `by`.
    * @returns the ID of the request
    */
-  acquire(by: string, name: string): number {
+  acquire(by: string, name: string, { isTry = false } = {}): number {
     const claim = ++this.claims
-    const claims = [{ claim, name, note: by }]
+    const claims = [{ claim, name, note: by, isTry }]
     this.world.sendCommand(this.host(by), { kind: 'lock.acquire', claims })
     return claim
   }

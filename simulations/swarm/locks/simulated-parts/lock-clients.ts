@@ -253,6 +253,8 @@ export class SimulatedLockClients {
       claim: ++this.lastRequestId,
       name,
       note: host.name,
+      // These clients wait all the same, so the checks see what follows a query to the holder.
+      isTry: this.lastRequestId % 3 === 0,
     }))
     const startCount = host.startCount
     for (const { claim, name } of claims) {

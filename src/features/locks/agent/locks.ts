@@ -165,7 +165,12 @@ export class AgentLocks {
       throw new RangeError(`wait must be 0 or more milliseconds, not ${wait}`)
     signal?.throwIfAborted()
     const id = ++this.lastRequestId
-    const request = { claim: id, name, note: sanitizeNote(note) }
+    const request = {
+      claim: id,
+      name,
+      note: sanitizeNote(note),
+      ...(wait === 0 && { isTry: true }),
+    }
     const call = {
       ...request,
       options,
