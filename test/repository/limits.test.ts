@@ -80,6 +80,7 @@ import {
   MAX_PLANNED_TOKENS,
 } from '../../src/cluster/changes/proposals/gathering.ts'
 import { MAX_KEYSPACES } from '../../src/cluster/plan/keyspaces.ts'
+import { MAX_NAMED_DROPS } from '../../src/cluster/plan/past-drops.ts'
 import { MAX_BANNED_NODES } from '../../src/cluster/plan/move-effects.ts'
 import { MAX_RECORD_LIST_LENGTH } from '../../src/cluster/record/record.ts'
 import {
@@ -169,6 +170,7 @@ const limits: Readonly<Record<string, string>> = {
   'Unanswered messages to one instance': formatBytes(MAX_IN_FLIGHT_BYTES),
   'Ring record': formatBytes(MAX_RECORD_BYTES),
   'Settings in the ring record': formatCount(MAX_RECORD_LIST_LENGTH),
+  'Names of dropped keyspaces in the ring record': formatCount(MAX_NAMED_DROPS),
   'Banned nodes in the ring record': formatCount(MAX_BANNED_NODES),
   'Nodes per `murmur remove`': formatCount(MAX_HOSTS_PER_REQUEST),
   'Pending change requests per agent, such as the nodes of one `murmur decommission`':
