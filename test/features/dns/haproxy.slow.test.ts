@@ -1,6 +1,7 @@
 /** Runs a real HAProxy with the configuration of docs/services.md. Skipped if it is missing. */
 import { expect, test } from '@jest/globals'
 import { spawn, spawnSync } from 'node:child_process'
+import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { connect, createServer, type AddressInfo } from 'node:net'
@@ -145,6 +146,97 @@ testWithHaproxy(
     } finally {
       haproxy.kill('SIGKILL')
       server.close()
+      await agents.close()
+    }
+  },
+)
+
+/** Keeps the header and the question of a response, which ends with a type and a class. */
+function withoutRecords(response: Buffer, rcode: number, isTruncated = false): Buffer {
+  const bytes = Buffer.from(response.subarray(0, response.indexOf(0, 12) + 5)).fill(0, 6, 12)
+  bytes.writeUInt16BE((bytes.readUInt16BE(2) & ~0xf) | rcode | (isTruncated ? 0x200 : 0), 2)
+  return bytes
+}
+
+/** What a resolver can get instead of the agent's response, except NXDOMAIN. */
+const FAULTS: Record<string, (response: Buffer) => Buffer | undefined> = {
+  silence: () => undefined,
+  garbage: (response) => response.subarray(0, 14),
+  empty: (response) => withoutRecords(response, 0),
+  truncated: (response) => withoutRecords(response, 0, true),
+  FORMERR: (response) => withoutRecords(response, 1),
+  SERVFAIL: (response) => withoutRecords(response, 2),
+  NOTIMP: (response) => withoutRecords(response, 4),
+  REFUSED: (response) => withoutRecords(response, 5),
+}
+
+/** Starts HAProxy behind a relay that can alter the responses of the agent at `dns`. */
+async function startBehindRelay(folder: string, dns: string, edit = (page: string) => page) {
+  const relay = createSocket('udp4').bind(0, '127.0.0.1')
+  await once(relay, 'listening')
+  const agentPort = Number(dns.split(':')[1])
+  const statsSocket = join(folder, `stats-${relay.address().port}`)
+  const file = `${statsSocket}.cfg`
+  // HAProxy's own defaults are 30 s, and the page's lines override these.
+  const defaults = ['timeout', 'refused', 'other'].map((status) => `  hold ${status} 1s\n`).join('')
+  const address = `127.0.0.1:${relay.address().port}`
+  writeFileSync(file, edit(createConfiguration(address, statsSocket, defaults)))
+  const haproxy = spawn('haproxy', ['-db', '-f', file])
+  const balancer = {
+    alter: (response: Buffer): Buffer | undefined => response,
+    responses: 0,
+    waitFor: (count: number) => until(async () => (await countServersUp(statsSocket)) === count),
+    countServersUp: () => countServersUp(statsSocket),
+    [Symbol.dispose]() {
+      haproxy.kill('SIGKILL')
+      relay.close()
+    },
+  }
+  let clientPort = 0
+  relay.on('message', (bytes, { port }) => {
+    if (port !== agentPort) {
+      clientPort = port
+      return relay.send(bytes, agentPort, '127.0.0.1')
+    }
+    balancer.responses++
+    const altered = balancer.alter(bytes)
+    if (altered !== undefined) relay.send(altered, clientPort, '127.0.0.1')
+  })
+  return balancer
+}
+
+testWithHaproxy(
+  'HAProxy keeps its servers after any other answer or none, and still drops a drained one',
+  async () => {
+    const agents = new RealAgents()
+    await using server = createServer((socket) => socket.on('error', () => undefined).resume())
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    using stack = new DisposableStack()
+    try {
+      const dns = await freeAddress()
+      const agent = await agents.start('db', ['--new'], { dns })
+      const web = agent.serve({ name: 'web', port: (server.address() as AddressInfo).port })
+      const start = async (edit?: (page: string) => string) =>
+        stack.use(await startBehindRelay(agents.folder, dns, edit))
+      const results = await Promise.all(
+        Object.entries(FAULTS).map(async ([fault, alter]) => {
+          // The control lacks the page's long holds, and so shows when HAProxy would have acted.
+          const control = await start((page) => page.replaceAll(/^ *hold \w+ 1d\n/gm, ''))
+          const balancer = await start()
+          await Promise.all([control.waitFor(1), balancer.waitFor(1)])
+          control.alter = balancer.alter = alter
+          await control.waitFor(0)
+          const { responses } = balancer
+          await until(() => balancer.responses > responses + 3)
+          return { fault, balancer, up: await balancer.countServersUp() }
+        }),
+      )
+      expect(results.filter(({ up }) => up !== 1).map(({ fault }) => fault)).toEqual([])
+
+      web.drain(true)
+      for (const { balancer } of results) balancer.alter = (response) => response
+      await Promise.all(results.map(({ balancer }) => balancer.waitFor(0)))
+    } finally {
       await agents.close()
     }
   },
