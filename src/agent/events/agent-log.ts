@@ -3,13 +3,12 @@
  * go to standard output and messages to standard error. With a log file, everything goes to the
  * file in order, and errors also to standard error.
  */
-import { createRequire } from 'node:module'
 import { Writable } from 'node:stream'
 import type Winston from 'winston'
 import { escapeText } from '../../base/text/escape-text.ts'
 import { createFinding, describeFinding } from '../../reports/finding.ts'
 import type { LogFileProblem } from '../../reports/findings/node-findings.ts'
-import { getModuleUrl } from '../system/module-url.ts'
+import { createRequire, getModuleUrl } from '../system/module-url.ts'
 import { LineSink, createLogOutput } from './line-sink.ts'
 import {
   createLog,
@@ -173,7 +172,9 @@ function createTransport(
 }
 
 const loadWinston = (): typeof Winston => {
-  const require: (name: string) => typeof Winston = createRequire(getModuleUrl(import.meta.url))
+  const require: (name: string) => typeof Winston = createRequire(
+    getModuleUrl(import.meta.filename),
+  )
   return require('winston')
 }
 

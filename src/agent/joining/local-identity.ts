@@ -1,6 +1,5 @@
 /** Describes the program in which an agent runs, for the other agents on this machine. */
 import { realpathSync, statSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { basename, dirname, join, relative, resolve, sep } from 'node:path'
 import * as v from 'valibot'
 import { getClusterId } from '../../cluster/record/record.ts'
@@ -9,6 +8,7 @@ import type { Configuration } from '../configuration/configuration.ts'
 import { isExplicitlySet } from '../configuration/origins.ts'
 import { readJsonFile } from '../disk/atomic-file.ts'
 import type { OpenedDataDirectory } from '../disk/data-directory.ts'
+import { createRequire } from '../system/module-url.ts'
 
 /** Part of a file format. */
 const LocalIdentitySchema = v.object({

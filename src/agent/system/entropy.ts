@@ -1,16 +1,12 @@
 /** Randomness and hashing from `node:crypto`. */
 import type * as Crypto from 'node:crypto'
-import { createRequire } from 'node:module'
 import { Random } from '../../base/random.ts'
 
 let crypto: typeof Crypto | undefined
 
 /** Loads `node:crypto` on first use. Every command imports this file, and few need it. */
 export function loadCrypto(): typeof Crypto {
-  if (crypto !== undefined) return crypto
-  const requireBuiltin: (name: 'node:crypto') => typeof Crypto = createRequire(process.execPath)
-  crypto = requireBuiltin('node:crypto')
-  return crypto
+  return (crypto ??= process.getBuiltinModule('node:crypto'))
 }
 
 /** A generator seeded with 53 bits of the system's entropy. */

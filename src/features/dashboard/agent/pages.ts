@@ -24,7 +24,7 @@ const HEADERS = {
 
 export async function servePage(name: 'dashboard' | 'runbook'): Promise<HttpResponse> {
   for (const directory of PAGE_DIRECTORIES) {
-    const path = new URL(`${directory}/${name}.html`, getModuleUrl(import.meta.url))
+    const path = new URL(`${directory}/${name}.html`, getModuleUrl(import.meta.filename))
     const page = await readFile(path).catch(() => undefined)
     if (page !== undefined) return new HttpResponse(200, page, HEADERS)
   }
