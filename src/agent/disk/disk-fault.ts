@@ -7,7 +7,12 @@ import { accessSync, constants, existsSync, statfsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { errorCodes, errorMessage } from '../../base/text/error-details.ts'
 
-export type DiskFault = 'no-inodes' | 'no-space' | 'read-only' | 'open-file-limit'
+export type DiskFault =
+  | 'no-inodes'
+  | 'no-space'
+  | 'read-only'
+  | 'open-file-limit'
+  | 'permission-model'
 
 /** For each fault, a clause that names the cause, and an instruction without a full stop. */
 export const DISK_FAULTS: Readonly<Record<DiskFault, { cause: string; remedy: string }>> = {
@@ -25,6 +30,10 @@ export const DISK_FAULTS: Readonly<Record<DiskFault, { cause: string; remedy: st
     cause: 'too many open files',
     remedy: 'Raise the limit on open files (`ulimit -n`, LimitNOFILE)',
   },
+  'permission-model': {
+    cause: "Node's --permission forbids it",
+    remedy: 'Run Node without --permission, or see "Supported platforms" in docs/packages.md',
+  },
 }
 
 /** What the operating system reports about the file system of a directory. */
@@ -39,6 +48,8 @@ export interface FileSystemState {
 const NO_SPACE = /ENOSPC|EDQUOT|EFBIG|no space left|quota exceeded|file too large/i
 const OPEN_FILE_LIMIT = /EMFILE|ENFILE|too many open files/i
 const READ_ONLY = /EROFS|read-only file system/i
+/** The model denies paths and native modules without their flags, and `fsync` whatever the flags are. */
+const PERMISSION_MODEL = /ERR_ACCESS_DENIED|ERR_DLOPEN_DISABLED/
 const NOT_FOUND = /ENOENT|no such file/i
 
 /** A failed operation may have deleted its temporary files, which frees a few inodes again. */
@@ -54,12 +65,20 @@ export function isOpenFileLimitError(error: unknown): boolean {
   return matchesError(OPEN_FILE_LIMIT, error)
 }
 
+/** Returns what to do if Node's permission model has caused the error, as a sentence. */
+export function adviseOnPermissionModel(error: unknown): string | undefined {
+  return matchesError(PERMISSION_MODEL, error)
+    ? `${DISK_FAULTS['permission-model'].remedy}.`
+    : undefined
+}
+
 /** Returns undefined if neither the error nor the file system shows one of the known faults. */
 export function diagnoseDiskFault(
   error: unknown,
   directory: string,
   inspect = inspectFileSystem,
 ): DiskFault | undefined {
+  if (matchesError(PERMISSION_MODEL, error)) return 'permission-model'
   if (isOpenFileLimitError(error)) return 'open-file-limit'
   if (matchesError(READ_ONLY, error)) return 'read-only'
   // Only these errors justify blocking calls: the disk has just responded with one of them.

@@ -12,6 +12,7 @@ import type { Configuration } from '../configuration/configuration.ts'
 import { getManagedKeyringPath } from '../configuration/managed-keyring.ts'
 import { OperatorError } from '../failure.ts'
 import { replaceFile, syncDirectory } from './atomic-file.ts'
+import { adviseOnPermissionModel } from './disk-fault.ts'
 import { isKeyRepairable } from './private-files.ts'
 import { FileWatch } from '../system/file-watch.ts'
 import { decodeTextFile } from '../../client/text-encoding.ts'
@@ -81,7 +82,8 @@ export async function writeKeyring(path: string, { keys, mode }: Keyring): Promi
     throw new OperatorError(
       'keyring.unwritable',
       `Cannot write the keyring ${path}: ${errorMessage(error)}.`,
-      msg`Let the agent's user write to the file and its directory, or remove
+      adviseOnPermissionModel(error) ??
+        msg`Let the agent's user write to the file and its directory, or remove
         ${setting('keyring')}.`,
       error,
     )

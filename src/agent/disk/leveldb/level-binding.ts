@@ -3,6 +3,7 @@ import type { ClassicLevel } from 'classic-level'
 import { errorMessage } from '../../../base/text/error-details.ts'
 import type { Change } from '../../../base/storage.ts'
 import { OperatorError } from '../../failure.ts'
+import { adviseOnPermissionModel } from '../disk-fault.ts'
 
 export type LevelClass = typeof ClassicLevel
 export type LevelDatabase = ClassicLevel<Uint8Array, Uint8Array>
@@ -28,7 +29,7 @@ export async function loadLevel(): Promise<LevelClass> {
     throw new OperatorError(
       'data.unwritable',
       `Cannot store data, because the package classic-level failed to load (${reason}).`,
-      'Reinstall murmur and its dependencies on this host.',
+      adviseOnPermissionModel(error) ?? 'Reinstall murmur and its dependencies on this host.',
       error,
     )
   }

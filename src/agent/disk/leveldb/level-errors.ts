@@ -1,7 +1,12 @@
 /** Translates the failures of a LevelDB database into coded errors with a remedy. */
 import { errorCodes, errorMessage } from '../../../base/text/error-details.ts'
 import { StorageError } from '../../../base/storage.ts'
-import { diagnoseDiskFault, DISK_FAULTS, type DiskFault } from '../disk-fault.ts'
+import {
+  adviseOnPermissionModel,
+  diagnoseDiskFault,
+  DISK_FAULTS,
+  type DiskFault,
+} from '../disk-fault.ts'
 
 export function toStorageError(directory: string, error: unknown): StorageError {
   if (error instanceof StorageError) return error
@@ -49,7 +54,7 @@ export function createFaultError(
   return new StorageError(
     fault === 'no-space' || fault === 'no-inodes' ? 'full' : 'failed',
     `Cannot use the store ${directory}: ${cause} (${detail}).`,
-    `${remedy}. A running agent then recovers without a restart.`,
+    adviseOnPermissionModel(error) ?? `${remedy}. A running agent then recovers without a restart.`,
     error,
   )
 }

@@ -1,0 +1,49 @@
+/** What an embedded agent does under Node's `--permission`, as docs/packages.md describes it. */
+import { expect, test } from '@jest/globals'
+import { execFile } from 'node:child_process'
+import { mkdtempDisposableSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { promisify } from 'node:util'
+import { ensureBuilt } from '../harness/built.ts'
+import { TEST_TIMEOUT_MS } from '../harness/until.ts'
+
+const FLAGS = ['--allow-fs-read=*', '--allow-fs-write=*', '--allow-net', '--allow-ffi']
+
+const PROGRAM = `
+  import { runAgent } from ${JSON.stringify(resolve('dist/index.js'))}
+  try {
+    const common = { bind: '127.0.0.1:0', api: 'off', dataDir: 'data', expect: 1 }
+    const agent = await runAgent({ ...common, ...JSON.parse(process.argv[1]) })
+    await (await agent.lock('job')).release()
+    await agent.stop()
+    console.log('{}')
+  } catch ({ code, next }) {
+    console.log(JSON.stringify({ code, next }))
+  }`
+
+const failsWith = (code: string) => ({ code, next: expect.stringContaining('--permission') })
+
+test.each([
+  { settings: {}, flags: ['--allow-addons'], result: {} },
+  { settings: { kv: true }, flags: ['--allow-addons'], result: failsWith('rows.failed') },
+  { settings: {}, flags: [], result: failsWith('data.unwritable') },
+])(
+  'an agent with $settings and $flags runs, or names the cause',
+  async ({ settings, flags, result }) => {
+    await ensureBuilt()
+    using folder = mkdtempDisposableSync(join(tmpdir(), 'murmur-permission-'))
+    const args = [
+      '--permission',
+      ...FLAGS,
+      ...flags,
+      '--input-type=module',
+      '-e',
+      PROGRAM,
+      JSON.stringify(settings),
+    ]
+    const options = { cwd: folder.path, env: { HOME: folder.path }, timeout: TEST_TIMEOUT_MS }
+    const { stdout } = await promisify(execFile)(process.execPath, args, options)
+    expect(JSON.parse(stdout)).toEqual(result)
+  },
+)
