@@ -68,6 +68,11 @@ export interface RingView {
    * @internal
    */
   readonly absentEpochs?: ReadonlyMap<HostId, number>
+  /**
+   * Whether this node has no ring, although it was started for one: with `expect`, or with a store.
+   * @internal
+   */
+  readonly lacksRing?: boolean
   /** When the countdown of autoReplace began, for each member whose countdown runs. */
   readonly autoReplaceFrom?: ReadonlyMap<HostId, WallMillis>
   /** Other rings that this node has encountered. */
@@ -148,6 +153,7 @@ export function createRingView(
   consensus: RingConsensus,
   peers: Peers,
   wallTime: WallTime,
+  needsRing: boolean,
 ): RingView {
   const { log, learner, bootstrap, acceptor, proposals, requests, recovery } = consensus
   const current = log.current ? peers.toDisplayedRecord(log.current) : null
@@ -162,6 +168,7 @@ export function createRingView(
   views.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
   return {
     current,
+    lacksRing: current === null && needsRing,
     awaitsRecord: consensus.isAwaitingRecord,
     clusterId: log.clusterId,
     history: log.history,

@@ -39,6 +39,7 @@ import { resolveKnownRing, type KnownRing } from './known-ring.ts'
 import type { RingView } from './ring-view.ts'
 import { isYetToJoin } from './unknown-members.ts'
 import {
+  listBootstrapWait,
   listUnknownMembers,
   listJoiningNodes,
   listRingWaits,
@@ -88,7 +89,7 @@ export interface ClusterStatus {
   /**
    * Whether the cluster has converged: the live members have the same ring record and have learned
    * of the latest arrival or departure, no member is suspected, no change is pending, and no agent is
-   * waiting to join the ring or searching for its members.
+   * waiting to join the ring or searching for its members. An agent with `expect` or a store needs a ring.
    */
   readonly settled: boolean
   readonly waitingFor: readonly Waiting[]
@@ -132,7 +133,7 @@ export function createClusterStatus(
   if (ring !== undefined && waitingFor.length === 0)
     waitingFor.push(...listJoiningNodes(view, ring))
   if (ring !== undefined && waitingFor.length === 0)
-    waitingFor.push(...listChangesInFlight(view.self, ring))
+    waitingFor.push(...listChangesInFlight(view.self, ring), ...listBootstrapWait(view, ring))
   const { nodes, ownershipBasis, rebalanceThreshold } = describeNodes(
     view,
     resolveKnownRing(view, current),

@@ -125,6 +125,24 @@ export function listJoiningNodes(view: GossipView, ring: RingView): Waiting[] {
     .map(({ name, hostId }) => ({ name, hostId, ...toAwaitedAction('join the ring') }))
 }
 
+/** Lists this agent if it still needs a ring that nobody has bootstrapped. */
+export function listBootstrapWait(
+  { members }: GossipView,
+  { lacksRing, bootstrap }: RingView,
+): Waiting[] {
+  if (lacksRing !== true) return []
+  const progress = bootstrap
+    ? ` (${bootstrap.present} of ${bootstrap.expected} expected nodes)`
+    : ''
+  return members
+    .filter(({ self }) => self)
+    .map(({ name, hostId }) => ({
+      name,
+      hostId,
+      ...toAwaitedEvent(`the ring's bootstrap${progress}`),
+    }))
+}
+
 /**
  * Lists the changes that have not finished. A change is not blocked while the voters are deciding
  * on it or on its next stage, so it would not be listed otherwise.

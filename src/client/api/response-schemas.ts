@@ -184,7 +184,10 @@ const rebalanceThreshold = described(
 
 const status = v.looseObject({
   ...clusterFields,
-  settled: described(v.boolean(), 'Whether all nodes agree and no change is pending.'),
+  settled: described(
+    v.boolean(),
+    'Whether all nodes agree and no change is pending. An agent with `expect` or a store also needs a ring.',
+  ),
   waitingFor: described(
     awaitedNodes,
     'The nodes that keep the cluster from being settled, including running agents that are ' +
