@@ -6,9 +6,12 @@ import { AssembledCluster } from './assembled-cluster.ts'
 
 function judge(cluster: AssembledCluster) {
   const { sources } = cluster.agent('n1')
-  const [view, ring] = [sources.view(), sources.ring()]
+  const view = sources.view()
+  const ring = sources.ring()
   const { settled, waitingFor } = createClusterStatus(view, undefined, ring)
-  const critical = diagnose(view, ring, view.time).filter(({ grave }) => grave)
+  const critical = diagnose(view, ring, cluster.agent('n1').node.time(cluster.world.now)).filter(
+    ({ grave }) => grave,
+  )
   return { settled, waits: waitingFor.length, critical: critical.map(({ code }) => code) }
 }
 

@@ -31,7 +31,8 @@ export const DISK_FAULTS: Readonly<Record<DiskFault, { cause: string; remedy: st
     remedy: 'Raise the limit on open files (`ulimit -n`, LimitNOFILE)',
   },
   'permission-model': {
-    cause: "Node's --permission forbids it",
+    cause: "Node's permission model forbids it",
+    // oxlint-disable-next-line murmur/settings-as-values -- a flag of Node, and no setting of ours
     remedy: 'Run Node without --permission, or see "Supported platforms" in docs/packages.md',
   },
 }
