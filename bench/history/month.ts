@@ -63,7 +63,16 @@ function writeMonth(directory: string, now: number): void {
 async function start(name: string, cli: string, host: string) {
   const api = `${host}:7001`
   const flags = ['--name', 'n1', '--cluster', name, '--data-dir', name, '--encryption', 'off']
-  processes.start(name, [process.execPath, cli, 'agent', ...flags, '--bind', host, '--api', api])
+  processes.start(name, [
+    process.execPath,
+    cli,
+    'agent',
+    ...flags,
+    '--bind',
+    `${host}:7000`,
+    '--api',
+    api,
+  ])
   while (!existsSync(join(name, 'history/runs'))) {
     if (processes.hasExited(name)) throw new Error(processes.describeExit(name))
     await sleep(100)

@@ -45,7 +45,7 @@ export function findSilences(history: HistoryResponse, toleranceMs: Millis): Sil
     .sort((a, b) => a.end - b.end)
   const pausesByNode = Map.groupBy(pauses, ({ node }) => node)
   const unexplained = listVerdicts(history, toleranceMs).filter((verdict) => {
-    const cause = [verdict.node, ...listObservers(verdict)]
+    const cause = [verdict.node, ...(verdict.item.observers ?? [])]
       .values()
       .map((node) => findExplainingPause(verdict, pausesByNode.get(node) ?? []))
       .find((pause) => pause !== undefined)
@@ -53,12 +53,6 @@ export function findSilences(history: HistoryResponse, toleranceMs: Millis): Sil
     return cause === undefined
   })
   return [...pauses, ...groupByFault(unexplained).map(joinVerdicts)]
-}
-
-/** An agent names them only if they are few. */
-function listObservers({ item }: Verdict): readonly string[] {
-  const { observers } = item
-  return Array.isArray(observers) ? observers.map(String) : []
 }
 
 function listVerdicts({ items, until }: HistoryResponse, toleranceMs: Millis): Verdict[] {

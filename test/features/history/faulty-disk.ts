@@ -32,6 +32,8 @@ export function openLog(files: LogFiles | undefined, startedAt: number, wall: ()
   }
   return {
     log,
+    after,
+    settle,
     wait: (millis: number) => time.until(() => false, time.now + millis),
     read: (filter: HistoryFilter, maxBytes: number, millis = 0) =>
       settle(log.read(filter, maxBytes, READ_TIMEOUT_MS), millis),

@@ -205,6 +205,26 @@ test.each([
   expect(await read()).toMatchObject({ clockSetAt })
 })
 
+test.each([
+  { readMs: 1500, reasons: [] },
+  { readMs: 2500, reasons: ['unread'] },
+])(
+  'a reader that can wait gives up only if a topic takes too long: $readMs ms',
+  async ({ readMs, reasons }) => {
+    const stored = { text: '', writtenAt: 0 }
+    const { log, after, settle } = openLog({
+      ...openFiles(),
+      readUnwrittenMark: () => Promise.resolve(undefined),
+      read: () =>
+        new Promise((resolve) =>
+          after(readMs, () => resolve({ old: stored, current: stored, begins: 0 })),
+        ),
+    })
+    const excerpt = await settle(log.read(EVERYTHING, Infinity, 2000, 14_000), 14_000)
+    expect(readGaps(excerpt).map(({ reason }) => reason)).toEqual(reasons)
+  },
+)
+
 test('an excerpt of 0.14.0 has gaps of which only the ends are known', () => {
   const text = formatEntry(createEntry(5000, 'history.gap')).trimStart()
   expect(readGaps({ text, cutUntil: 3000 })).toMatchObject([

@@ -52,6 +52,11 @@ test.each<[string, Item[], object[]]>([
     [{ kind: 'pause', length: 8000, downAt: 4000 }],
   ],
   [
+    'a suspicion by a node that paused meanwhile',
+    [stall('n1', 9000, 8000), { ...suspicion('n3', 9100, 8200), observers: ['n1'] }],
+    [{ kind: 'pause', node: 'n1' }],
+  ],
+  [
     'a suspicion alone',
     [suspicion('n3', 9000, 7000)],
     [{ kind: 'unexplained', node: 'n3', length: 7000, downAt: undefined }],

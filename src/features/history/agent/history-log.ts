@@ -88,8 +88,16 @@ export class HistoryLog {
     if (this.deps.files !== undefined) this.writeTimer.start(WRITE_DELAY_MS)
   }
 
-  /** Never rejects. A topic whose files cannot be read in time has a gap, and what is in memory. */
-  async read(filter: HistoryFilter, maxBytes: number, timeoutMs: Millis): Promise<HistoryExcerpt> {
+  /**
+   * Never rejects. A topic whose files cannot be read in time has a gap, and what is in memory.
+   * @param maxWaitMs until then, the timeout is renewed whenever it has brought a further topic
+   */
+  async read(
+    filter: HistoryFilter,
+    maxBytes: number,
+    timeoutMs: Millis,
+    maxWaitMs = timeoutMs,
+  ): Promise<HistoryExcerpt> {
     const { files, after, startedAt } = this.deps
     const topics = [...new Set(['runs', ...filter.topics] as const)]
     const scans = new Map<Topic, TopicScan>()
@@ -107,8 +115,11 @@ export class HistoryLog {
       }
     }
     if (files !== undefined && this.operations.length < MAX_QUEUED_OPERATIONS) {
-      const scanning = this.operations.run(() => scanFiles(files)).catch(() => undefined)
-      await withTimeout(scanning, timeoutMs, after)
+      const scanning = Promise.allSettled([this.operations.run(() => scanFiles(files))])
+      for (let waited = 0; waited < maxWaitMs; waited += timeoutMs) {
+        const { size } = scans
+        if ((await withTimeout(scanning, timeoutMs, after)) || scans.size === size) break
+      }
     }
     isAbandoned = true
     const all = topics.map((topic) => scans.get(topic) ?? this.scanMemory(topic, filter))

@@ -69,14 +69,19 @@ export class LocalHistory {
   }
 
   /** The range is on the caller's clock. It is widened by the time that the request may have taken. */
-  async read(request: HistoryReadRequest): Promise<HistoryReadResponse> {
+  async read(request: HistoryReadRequest, maxWaitMs?: Millis): Promise<HistoryReadResponse> {
     const shift = this.recorder.flush() - request.now
     const range = {
       since: request.since + shift - CALL_TIMEOUT_MS,
       until: request.until + shift + CALL_TIMEOUT_MS,
     }
     const maxBytes = Math.min(request.maxBytes, MAX_EXCERPT_BYTES)
-    const excerpt = await this.log.read({ ...request, ...range }, maxBytes, READ_TIMEOUT_MS)
+    const excerpt = await this.log.read(
+      { ...request, ...range },
+      maxBytes,
+      READ_TIMEOUT_MS,
+      maxWaitMs,
+    )
     const now = this.recorder.flush()
     return { ...excerpt, begins: Math.min(excerpt.begins, now), now }
   }

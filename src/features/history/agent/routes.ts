@@ -13,6 +13,8 @@ import { SerialQueue } from './serial-queue.ts'
 
 /** Surveys run one at a time, because each makes every agent read its files. */
 const MAX_QUEUED_SURVEYS = 4
+/** No call limits the time for the agent's own files, so a slow agent reads on while it makes progress. */
+const LOCAL_WAIT_MS = 14_000
 
 export interface HistoryComponents {
   readonly host: Host
@@ -38,7 +40,7 @@ export function createHistoryRoutes(getComponents: () => HistoryComponents): Rou
           collectHistory(query, {
             host,
             sources: host.sources,
-            readLocal: (request) => history.read(request),
+            readLocal: (request) => history.read(request, LOCAL_WAIT_MS),
             isCancelled: () => response.closed,
           }),
         )
