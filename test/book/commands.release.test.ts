@@ -45,6 +45,23 @@ test('--as solution prints the output that the book shows, and needs no mine/', 
   )
 })
 
+test('an import with .js stops the checks, and names the right path', () => {
+  checkout.runMine('start', '12')
+  const source = checkout.read('heartbeat.ts')
+  writeFileSync(checkout.path('heartbeat.ts'), `import '../src/base/machine.js'\n${source}`)
+  for (const args of [['12'], ['compare', '12']]) {
+    const { status, stdout, stderr } = checkout.runMine(...args)
+    expect({ status, stderr }).toEqual({ status: 1, stderr: '' })
+    expect(stdout).toMatch(/^mine\/heartbeat\.ts:1: .*'\.\.\/src\/base\/machine\.ts'.*\n$/)
+  }
+})
+
+test('--svg saves a figure of each failed check', () => {
+  expect(checkout.runMine('17', '--as', 'draft-5', '--svg').status).toBe(1)
+  expect(checkout.read('17-check-5.svg')).toMatch(/^<svg width=/)
+  expect(existsSync(checkout.path('17-check-1.svg'))).toBe(false)
+})
+
 for (const { name, place, source } of LANGUAGES) {
   const testIfInstalled = (name === 'go' ? hasGo() : hasRust()) ? test : test.skip
 

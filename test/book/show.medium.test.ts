@@ -11,7 +11,7 @@ import { getLane, hasArrived } from '../../book/course/sequences/rows.ts'
 import type { Fate, Row, Sequence } from '../../book/course/sequences/rows.ts'
 import { drawAsText } from '../../book/course/sequences/text.ts'
 import { viewFailure, type Choice } from '../../book/course/sequences/view.ts'
-import { drafted } from '../../book/course/subjects.ts'
+import { drafted, planted } from '../../book/course/subjects.ts'
 import type { Disturbance } from '../../simulations/engine/disturbance.ts'
 import { assertDefined } from '../../src/base/assert.ts'
 import type { Address, Millis } from '../../src/base/machine.ts'
@@ -322,6 +322,20 @@ describe('the default view of a failing draft', () => {
       if ('never' in each) expect(rows.filter((row) => each.never.test(row))).toEqual([])
     expect(rows.filter((row) => row.startsWith('failure'))).toHaveLength(1)
     expect(rows.length).toBeLessThanOrEqual(70)
+  })
+
+  test("follows a request into other modules than the chapter's", async () => {
+    const chapter = getChapter(26)
+    const checks = chapter.checks.filter(({ promise }) =>
+      promise.startsWith(chapter.omission.breaks),
+    )
+    const narrowed = { ...chapter, checks }
+    const rows: string[] = []
+    await reportOf(narrowed, [narrowed], await planted(26, chapter.omission), {
+      show: {},
+      save: (sequence) => rows.push(...sequence.rows.map(formatRow)),
+    })
+    expect(rows).toContainEqual(expect.stringMatching(/^delivered \S+ rows version .*value:""/))
   })
 
   test('is empty for a check without a cluster', async () => {

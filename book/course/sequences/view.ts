@@ -6,7 +6,7 @@ import type { Millis } from '../../../src/base/machine.ts'
 import { escapeText, truncateText } from '../../../src/base/text/escape-text.ts'
 import type { ChapterPart, Verdict } from '../chapter.ts'
 import type { Cluster } from '../given/cluster.ts'
-import { ROUNDING_MS, type Entry } from '../given/record.ts'
+import { ROUNDING_MS, type Entry, type Message } from '../given/record.ts'
 import { getMessage, getNode, isMessageEntry, listRows } from './rows.ts'
 import type { Note, Row, Sequence } from './rows.ts'
 import { compareNames, describeEntry, describeFate, describeNetwork } from './words.ts'
@@ -28,12 +28,15 @@ const LEAD_ROWS = 6
 const MAX_LABEL = 90
 /** A larger cluster has a lane for each node in focus, and one for all others. */
 const MAX_LANES = 7
+/** A cluster of at most this size is drawn whole. */
+const FEW_NODES = 3
 
 type Module = Pick<ChapterPart, 'name' | 'ignores'>
 
 interface Filter {
-  /** The chapter's module, if it has one. */
-  readonly module: Module | undefined
+  /** The module whose messages are all shown. Without it and without `about`, every module's are. */
+  readonly module: string | undefined
+  readonly ignores: readonly string[]
   readonly nodes: readonly string[]
   readonly about: readonly string[]
   /** Whether every node's `ring` events are shown, because all else depends on them. */
@@ -54,7 +57,7 @@ export function viewFailure(
     return `Nothing is drawn: this run has ${listNodes(names)}, and no node ${unknown}.`
   const filter = createFilter(cluster, verdict, module, choice)
   const isTimeChosen = choice.from !== undefined || choice.to !== undefined
-  const failedAt = verdict.at ?? cluster.now
+  const failedAt = Math.min(verdict.at ?? Infinity, cluster.now)
   const end = Math.min(verdict.until ?? failedAt, cluster.now)
   const to = choice.to ?? ((choice.from ?? 0) > end ? cluster.now : end)
   const maxLabel = isTimeChosen ? Infinity : MAX_LABEL
@@ -64,7 +67,9 @@ export function viewFailure(
   const all = listRows(record, entries, (entry) => createLabel(entry, cluster, maxLabel)).map(
     addEnds,
   )
-  const from = isTimeChosen ? (choice.from ?? 0) : (verdict.since ?? findStart(all, failedAt))
+  const { since = Infinity } = verdict
+  const start = since <= failedAt ? since : findStart(all, failedAt)
+  const from = isTimeChosen ? (choice.from ?? 0) : start
 
   const within = all.filter(({ at }) => at >= from)
   const failure: Note = {
@@ -89,34 +94,46 @@ export function viewFailure(
 }
 
 function createFilter(
-  { names }: Cluster,
+  cluster: Cluster,
   { node, peer, about = [] }: Verdict,
   module: Module | undefined,
   choice: Choice,
 ): Filter {
+  const ignores = module?.ignores ?? []
   if (choice.nodes !== undefined)
-    return { module, nodes: choice.nodes, about: [], hasAllRings: false }
-  const nodes = [...new Set([node, peer])].filter((name) => name !== undefined)
+    return { module: module?.name, ignores, nodes: choice.nodes, about: [], hasAllRings: false }
+  const { names, messages } = cluster
+  const focus = [...new Set([node, peer])].filter((name) => name !== undefined)
   // All messages of a large cluster are too many to follow, so one node stands for the others.
-  const isCrowded = nodes.length === 0 && about.length === 0 && names.length > MAX_LANES
-  return { module, nodes: isCrowded ? names.slice(0, 1) : nodes, about, hasAllRings: true }
+  const isCrowded = focus.length === 0 && about.length === 0 && names.length > MAX_LANES
+  const nodes = isCrowded ? names.slice(0, 1) : names.length <= FEW_NODES ? [] : focus
+  // A module that never mentions the words, such as streaming beside a request, is drawn whole.
+  const isNarrowed = messages.some(
+    (message) => isOfModule(message, module?.name) && mentions(message, about, cluster),
+  )
+  return { module: isNarrowed ? undefined : module?.name, ignores, nodes, about, hasAllRings: true }
 }
 
-function isShown(
-  entry: Entry,
-  { module, nodes, about, hasAllRings }: Filter,
-  cluster: Cluster,
-): boolean {
+function isShown(entry: Entry, filter: Filter, cluster: Cluster): boolean {
+  const { module, ignores, nodes, about, hasAllRings } = filter
   if ('fault' in entry) return true
   if (entry.kind === 'event' && entry.event.kind === 'ring' && hasAllRings) return true
+  if (entry.kind === 'event' && ignores.includes(entry.event.kind)) return false
   if (nodes.length > 0 && !listInvolved(entry, cluster).some((name) => nodes.includes(name)))
     return false
-  if (isMessageEntry(entry) && module !== undefined)
-    if (getMessage(entry).text.split(' ', 1)[0] !== module.name) return false
-  if (entry.kind === 'event' && module?.ignores?.includes(entry.event.kind)) return false
-  if (about.length === 0) return true
-  const text = describeEntry(entry, cluster)
-  return about.some((word) => new RegExp(`\\b${RegExp.escape(word)}\\b`).test(text))
+  if (isMessageEntry(entry) && isOfModule(getMessage(entry), module)) return true
+  if (about.length > 0) return mentions(entry, about, cluster)
+  return !isMessageEntry(entry) || module === undefined
+}
+
+function isOfModule({ text }: Message, module: string | undefined): boolean {
+  return text.split(' ', 1)[0] === module
+}
+
+function mentions(entry: Entry, words: readonly string[], cluster: Cluster): boolean {
+  return words.some((word) =>
+    new RegExp(`\\b${RegExp.escape(word)}\\b`).test(describeEntry(entry, cluster)),
+  )
 }
 
 /** Returns both ends of a message, or the node of a note and the peer that it judges. */
@@ -217,10 +234,13 @@ function listLanes(
 }
 
 function createTitle({ module, nodes, about }: Filter, from: Millis, to: Millis): string {
-  return [
-    module === undefined ? 'All messages' : `The messages of \`${module.name}\``,
-    ...(nodes.length > 0 ? [`from and to ${listNodes(nodes)}`] : []),
+  const kinds = [
+    ...(module === undefined ? [] : [`of \`${module}\``]),
     ...(about.length > 0 ? [`that contain ${about.join(' or ')}`] : []),
+  ]
+  return [
+    kinds.length === 0 ? 'All messages' : `The messages ${kinds.join(' and those ')}`,
+    ...(nodes.length > 0 ? [`from and to ${listNodes(nodes)}`] : []),
     `between ${formatSeconds(from)} and ${formatSeconds(to)}`,
   ].join(' ')
 }

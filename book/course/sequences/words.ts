@@ -58,7 +58,7 @@ export function describeNetwork(link: Link): string | undefined {
 function describeLink(link: { [Key in keyof Link]?: Link[Key] | undefined }): string {
   const { delay, loss = 0, repeated = 0, late = 0, lateMax = FAULT_FREE_LINK.lateMax } = link
   const habits = [
-    delay?.kind === 'uniform' && `takes ${delay.from} to ${delay.to} ms`,
+    delay?.kind === 'uniform' && `takes ${[...new Set([delay.from, delay.to])].join(' to ')} ms`,
     loss > 0 && `loses ${formatShare(loss)} of messages`,
     repeated > 0 && `duplicates ${formatShare(repeated)}${loss > 0 ? '' : ' of messages'}`,
     late > 0 && `delays ${formatShare(late)} by up to ${formatSpan(lateMax)}`,
