@@ -4,6 +4,7 @@ import type { Output } from '../../src/cli/command-context.ts'
 import { figureOf } from '../course/figure.ts'
 import { parseCheckFlags } from '../course/flags.ts'
 import { hunt } from '../course/hunt/hunt.ts'
+import { explainIncidents } from '../course/incidents.ts'
 import { reportOf } from '../course/report.ts'
 import { chapters, shownAs, solution } from '../course/subjects.ts'
 import { answer, type Answer } from './answer.ts'
@@ -17,6 +18,7 @@ const MINE = 'npm run mine --'
 export async function perform(line: string): Promise<Answer> {
   if (line.startsWith(`${LESSON} `)) return answer(words(line.slice(LESSON.length)))
   if (line.startsWith(`${MURMUR} `)) return { text: await murmur(words(line.slice(MURMUR.length))) }
+  if (line === `${MINE} incidents`) return { text: `${(await explainIncidents()).join('\n')}\n` }
   if (line.startsWith(`${MINE} hunt `)) return hunted(words(line.slice(MINE.length)))
   if (line.startsWith(`${MINE} `)) return checked(words(line.slice(MINE.length)))
   throw new Error(`${line}: the book shows only \`${LESSON} ...\` and \`${MURMUR} ...\``)
