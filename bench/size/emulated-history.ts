@@ -1,6 +1,7 @@
 /** Makes the emulated members answer the requests of `murmur history` and `murmur convergence`. */
 import { at } from '../../src/base/assert.ts'
 import { getOrCompute } from '../../src/base/collections/cache.ts'
+import type { Address } from '../../src/base/machine.ts'
 import { TcpRpc } from '../../src/features/common/agent/rpc/tcp-rpc.ts'
 import { ServiceRouter } from '../../src/features/common/core/rpc/service-router.ts'
 import {
@@ -22,15 +23,17 @@ const DOWNTIME_MS = 5000
 
 export function serveEmulatedHistory(cluster: EmulatedCluster): void {
   const text = listRestarts(cluster.listPresent()).join('')
+  const hostIds = new Map(cluster.listPresent().map(({ address, hostId }) => [address, hostId]))
   /** The members have the same history, so the emulation filters it once for each survey. */
   const excerpts = new Map<string, ReturnType<typeof createExcerpt>>()
-  const read = (request: HistoryReadRequest) => {
+  const read = (request: HistoryReadRequest, address: Address) => {
     const excerpt = getOrCompute(excerpts, `${request.since} ${request.subjects.join()}`, () => {
       const scan = new TopicScan('members', request, 0)
       scan.add({ text, writtenAt: Date.now() })
       return createExcerpt([scan], request, request.maxBytes, Date.now())
     })
-    return Promise.resolve({ ...excerpt, startedAt: 0, now: Date.now() })
+    const own = asOwnEntries(excerpt.text, hostIds.get(address) ?? '')
+    return Promise.resolve({ ...excerpt, text: own, startedAt: 0, now: Date.now() })
   }
   const report = () => {
     const agents = cluster.listPresent().filter(entersRing)
@@ -43,16 +46,30 @@ export function serveEmulatedHistory(cluster: EmulatedCluster): void {
       membersDigest: agents.reduce((sum, { tag }) => (sum + tag) % 2 ** 32, 0),
     }
   }
-  const services = new ServiceRouter()
-  services.add(HISTORY_SERVICE, createHistoryService({ history: { read }, receiver: { report } }))
-  const rpc = new TcpRpc({
-    introduce: () => ({ cluster: CLUSTER, clusterId: '', address: emulatedAddress(0) }),
-    dial: () => {
-      throw new Error('an emulated member makes no calls')
-    },
-  })
-  rpc.serve(services)
-  cluster.claimConnection = (socket, first) => rpc.claim(socket, first)
+  const createRpc = (member: number): TcpRpc => {
+    const address = emulatedAddress(member)
+    const history = { read: (request: HistoryReadRequest) => read(request, address) }
+    const services = new ServiceRouter()
+    services.add(HISTORY_SERVICE, createHistoryService({ history, receiver: { report } }))
+    const rpc = new TcpRpc({
+      introduce: () => ({ cluster: CLUSTER, clusterId: '', address: emulatedAddress(0) }),
+      dial: () => {
+        throw new Error('an emulated member makes no calls')
+      },
+    })
+    rpc.serve(services)
+    return rpc
+  }
+  const rpcs = new Map<number, TcpRpc>()
+  cluster.claimConnection = (socket, first, member) =>
+    getOrCompute(rpcs, member, createRpc).claim(socket, first)
+}
+
+/** A member records its own restart as a stop and a start. */
+function asOwnEntries(text: string, hostId: string): string {
+  return text
+    .replaceAll(`"member.down","${hostId}"`, `"agent.stopping","${hostId}"`)
+    .replaceAll(`"member.up","${hostId}"`, `"agent.ready","${hostId}"`)
 }
 
 /** The restarts are evenly spaced. */

@@ -2,7 +2,7 @@
 import { assertDefined } from '../../../src/base/assert.ts'
 import { getOrCompute } from '../../../src/base/collections/cache.ts'
 import type { Millis } from '../../../src/base/machine.ts'
-import { formatEntry, parseEntry } from '../../../src/features/history/core/entry.ts'
+import { EntryParser, formatEntry, parseEntry } from '../../../src/features/history/core/entry.ts'
 import type { RecordedEntry } from '../../../src/features/history/core/entry.ts'
 import { isUncompensatedStep } from '../../../src/features/history/core/history-clock.ts'
 import { convertHistory } from '../../../src/features/history/core/observation.ts'
@@ -90,6 +90,8 @@ class NightRun {
     for (const fault of night.faults)
       for (const spell of fault.spells) this.scheduleSpell(fault, spell)
     for (const [i, at] of night.changes.entries()) world.after(at, () => this.changeSetting(i))
+    for (const { nodes, from, to } of night.noise)
+      this.schedule(from, { kind: 'stall', nodes, span: to - from })
     if (night.join !== undefined) {
       const { name } = world.add(night.join.name, { dc: 'east' })
       this.schedule(night.join.at, { kind: 'start', nodes: [name] })
@@ -203,8 +205,17 @@ class NightRun {
       const clockSetAt = parseEntry(lines.findLast(isUncompensatedStep) ?? '')?.time ?? 0
       const excerpt = { text: lines.join('\n'), clockSetAt, startedAt }
       const { name, hostId, dc } = host
-      const { entries, uncertainUntil = 0 } = convertHistory({ name, hostId }, excerpt, offset, [])
-      const sinceStart = entries.map((it) => ({ ...it, time: it.time - START_WALL_TIME_MS }))
+      const { entries, uncertainUntil = 0 } = convertHistory(
+        { name, hostId },
+        excerpt,
+        offset,
+        [],
+        new EntryParser(),
+      )
+      const sinceStart = Array.from(entries, (it) => ({
+        ...it,
+        time: it.time - START_WALL_TIME_MS,
+      }))
       return {
         name,
         hostId,

@@ -38,6 +38,8 @@ export interface Night {
   readonly changes: readonly Millis[]
   /** When a further node starts and joins the ring, if one does. */
   readonly join: { readonly name: string; readonly at: Millis } | undefined
+  /** The stalls of a noisy host. They are too short to cause a down, and coincide with other faults. */
+  readonly noise: readonly Spell[]
   /** When the history is read. */
   readonly end: Millis
 }
@@ -83,6 +85,10 @@ export function drawNight(seed: number, maxMembers = MAX_MEMBERS): Night {
     join: joins
       ? { name: `n${size + 1}`, at: random.between(FIRST_FAULT_MS, calmAt - 40_000) }
       : undefined,
+    noise:
+      random.int(3) === 0
+        ? drawNoise(random, random.pick(faults.flatMap((it) => it.nodes)), calmAt)
+        : [],
     end: calmAt,
   }
 }
@@ -123,6 +129,13 @@ function drawFault(random: Random, all: Night['nodes'], from: Millis, lasts: boo
     default:
       return create(random.sample(names, 1))
   }
+}
+
+function drawNoise(random: Random, node: string, end: Millis): Spell[] {
+  const stalls: Spell[] = []
+  for (let from = FIRST_FAULT_MS / 2; from < end - 5000; from += random.between(3000, 9000))
+    stalls.push({ nodes: [node], from, to: from + random.between(300, 1200) })
+  return stalls
 }
 
 /** A process that does not run cannot be stopped again. */

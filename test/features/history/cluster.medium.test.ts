@@ -137,6 +137,33 @@ test('an outage and its cause outlast a restart of all agents', async () => {
   expect(earlierOutages).toMatchObject([{ cause: 'stop', to: expect.any(Number) }])
 })
 
+test('the history of a node that only an isolated host lost names that host', async () => {
+  const [n1, n2, n3] = await startThree()
+  const startedAt = Date.now()
+  // A start would explain a verdict just after it.
+  await until(() => Date.now() > startedAt + 3000)
+  for (const kind of ['member.down', 'member.up'] as const)
+    for (const [observer, subject] of [
+      [n1, n3],
+      [n2, n3],
+      [n3, n1],
+      [n3, n2],
+    ] as const) {
+      const host = observer as unknown as Host
+      const member = assertDefined(host.node.identityOf(subject.hostId), 'a member')
+      const state = host.features.get(history)
+      state.onEvent?.({ kind, member, by: [], incarnation: 0 })
+    }
+  const { incidents = [], items } = await readHistory(n2, 'n1')
+  const faults = incidents.filter(({ peers }) => peers.length > 0)
+  expect(faults).toMatchObject([{ kind: 'cut-off', nodes: ['n3'], peers: ['n1', 'n2'] }])
+  const downs = items.filter(({ event }) => event === 'member.down')
+  expect(downs).toMatchObject([{ node: 'n1', observers: ['n3'] }])
+  const isPrinted = async (...args: string[]) =>
+    (await murmur(n2, 'history', ...args)).out.includes(at(faults, 0).text)
+  expect([await isPrinted(), await isPrinted('--all')]).toEqual([true, false])
+})
+
 test('explain adds a stall at once, but no outage that its evidence shows', async () => {
   const n1 = await start('n1')
   const explain = async (name: string) => {

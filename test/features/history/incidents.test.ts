@@ -1,7 +1,7 @@
 /** Tests the incidents in written histories. `nights.medium.test.ts` checks drawn ones against their faults. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { formatEntry, parseEntry } from '../../../src/features/history/core/entry.ts'
+import { EntryParser, formatEntry, parseEntry } from '../../../src/features/history/core/entry.ts'
 import { mergeHistories, type MergedHistory } from '../../../src/features/history/core/merge.ts'
 import { selectNodeHistory } from '../../../src/features/history/core/node-history.ts'
 import { about, merge, observe } from './sightings.ts'
@@ -169,5 +169,24 @@ test('any entries, also contradictory ones, give incidents that do not end befor
       expect(wrong).toEqual([])
     }),
     { seed: 1 },
+  )
+})
+
+test('the parser that shares its work reads what `parseEntry` reads, also of torn lines', async () => {
+  const text = fc.constantFrom('', 'a', '1', ',1]', '",2')
+  const fields = { event: text, hostId: text, name: text, detail: text }
+  const numbers = { time: fc.nat(99), millis: fc.integer({ min: -9, max: 9 }) }
+  const entry = fc.record({ ...fields, ...numbers, mentions: fc.array(text, { maxLength: 1 }) })
+  const line = fc
+    .tuple(entry, fc.constantFrom(0, 1, 2, 3), fc.constantFrom('', ']'))
+    .map(([each, torn, end]) => formatEntry(each).slice(1, torn === 0 ? undefined : -torn) + end)
+  const parser = new EntryParser()
+  await fc.assert(
+    fc.property(fc.array(line, { maxLength: 200, size: 'max' }), (lines) => {
+      expect([...parser.parse(lines.join('\n'), 0)]).toEqual(
+        lines.flatMap((it) => parseEntry(it) ?? []),
+      )
+    }),
+    { seed: 1, numRuns: 20 },
   )
 })

@@ -19,7 +19,7 @@ function createNight(
       const spell = { nodes: names.split(' '), from: 1000 * from, to: 1000 * to }
       return { ...spell, kind, spells: [spell], isOneWay: false }
     }),
-    ...{ clocks: [], changes: [], join: undefined, end: 130_000 },
+    ...{ clocks: [], changes: [], noise: [], join: undefined, end: 130_000 },
     ...more,
   }
 }

@@ -9,13 +9,13 @@ import { command, msg } from '../../../base/text/message.ts'
 import { utf8Length } from '../../../base/utf8.ts'
 import type { HistoryResponse } from '../../../client/api/history-schemas.ts'
 import { findMatchingNodes } from '../../../gossip/member-status.ts'
-import type { MemberView } from '../../../gossip/view.ts'
 import { TOPICS, type HistoryFilter } from '../core/entry.ts'
-import { LOOK_AROUND_MS, mergeHistories } from '../core/merge.ts'
+import { LOOK_AROUND_MS, mergeTestimonies } from '../core/merge.ts'
 import { findDisputedRange, selectNodeHistory } from '../core/node-history.ts'
+import type { Testimony } from '../core/testimony.ts'
 import { AnswerGaps, isCountCut, limitItems } from './answer-gaps.ts'
 import { toBesidesJson, toIncidentJson, toItemJson } from './history-json.ts'
-import { addContext, readHistories, toHistories, type Reply } from './history-replies.ts'
+import { addContext, createReplyReader, readHistories, type Reply } from './history-replies.ts'
 import { listPeers, type SurveyHost } from './member-survey.ts'
 import * as messages from './messages.ts'
 import { resolveRange } from './query-range.ts'
@@ -60,31 +60,37 @@ export async function collectHistory(
   const deadline = clock.now() + SURVEY_TIMEOUT_MS
   const isOver = (): boolean => isCancelled() || clock.now() > deadline
   const self = { ...sources.journal.localNode, hostId: view.self }
-  const survey = (selected: HistoryFilter, members: readonly MemberView[]) =>
-    readHistories(selected, { host, self, members, readLocal, isOver })
-  const { replies, failed } = await survey(filter, peers)
-  const gaps = new AnswerGaps(range)
-  for (const { member, reply, offset } of replies) gaps.add(member, reply, offset)
-
+  const deps = { host, self, members: peers, readLocal, isOver }
   const datacenters = new Map(view.members.map(({ hostId, dc }) => [hostId, dc]))
+  const toTestimony = createReplyReader(datacenters)
+  const gaps = new AnswerGaps(range)
+  const testimonies: Testimony[] = []
+  const mayNeedContext = query.node !== undefined && query.only === undefined
+  const replies: Reply[] = []
+  // Each reply is converted when it arrives, which spreads the work over the survey.
+  const failed = await readHistories(filter, deps, (each) => {
+    gaps.add(each.member, each.reply, each.offset)
+    testimonies.push(toTestimony(each))
+    if (mayNeedContext) replies.push(each)
+  })
+
   const options = {
     ...range,
-    unread: [...absent, ...failed].map(({ name, hostId, code }) => {
-      return { name, hostId, dc: datacenters.get(hostId) ?? '', isDown: code === 'down' }
-    }),
+    unread: [...absent, ...failed]
+      .filter(({ code }) => code !== 'gossip-only')
+      .map(({ name, hostId, code }) => {
+        return { name, hostId, dc: datacenters.get(hostId) ?? '', isDown: code === 'down' }
+      }),
     readUntil: filter.until < clock.wall() ? filter.until : Infinity,
   }
-  const merge = (all: readonly Reply[]) => mergeHistories(toHistories(all, datacenters), options)
-  let merged = merge(replies)
-  const disputed =
-    query.node === undefined || query.only ? undefined : findDisputedRange(merged, filter)
+  let merged = mergeTestimonies(testimonies, options)
+  const disputed = mayNeedContext ? findDisputedRange(merged, filter) : undefined
   if (disputed !== undefined) {
-    const answered = peers.filter(({ hostId }) => failed.every((it) => it.hostId !== hostId))
-    const context = await survey(
-      { ...disputed, topics: CONTEXT_TOPICS, subjects: [], mentions: [] },
-      answered,
-    )
-    merged = merge(addContext(replies, context.replies, disputed))
+    const members = peers.filter(({ hostId }) => failed.every((it) => it.hostId !== hostId))
+    const everyone = { ...disputed, topics: CONTEXT_TOPICS, subjects: [], mentions: [] }
+    const context: Reply[] = []
+    await readHistories(everyone, { ...deps, members }, (each) => context.push(each))
+    merged = mergeTestimonies(addContext(replies, context, disputed).map(toTestimony), options)
   }
   const { items, incidents, besides } =
     query.node === undefined ? merged : selectNodeHistory(merged, filter)
@@ -111,7 +117,7 @@ export async function collectHistory(
   return {
     since: formatIsoTime(since),
     until: formatIsoTime(until),
-    agents: replies.length,
+    agents: testimonies.length,
     // Without the starts and stops, no cause could be told.
     ...(query.only === undefined && {
       incidents: told.items.map(({ incident }) => toIncidentJson(incident)),

@@ -3,14 +3,10 @@ import type { Millis } from '../../../base/machine.ts'
 import { encodeToBytes } from '../../../base/wire/codec.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 import type { MemberView } from '../../../gossip/view.ts'
-import { splitLines, type HistoryFilter } from '../core/entry.ts'
+import { EntryParser, splitLines, type HistoryFilter } from '../core/entry.ts'
 import { readGaps, type Gap } from '../core/gaps.ts'
-import {
-  convertHistory,
-  type AgentHistory,
-  type NamedNode,
-  type TimeSpan,
-} from '../core/observation.ts'
+import { convertHistory, type NamedNode, type TimeSpan } from '../core/observation.ts'
+import { readTestimony, type Testimony } from '../core/testimony.ts'
 import { surveyMembers, type SurveyHost } from './member-survey.ts'
 import * as messages from './messages.ts'
 
@@ -38,9 +34,13 @@ interface ReadDeps {
   readonly isOver: () => boolean
 }
 
-export async function readHistories(filter: HistoryFilter, deps: ReadDeps) {
+/** @returns the members that did not answer */
+export async function readHistories(
+  filter: HistoryFilter,
+  deps: ReadDeps,
+  onReply: (reply: Reply) => void,
+) {
   const { host, self, members, readLocal, isOver } = deps
-  const replies: Reply[] = []
   const ask = async (
     member: NamedNode,
     rtt: Millis | null,
@@ -51,17 +51,16 @@ export async function readHistories(filter: HistoryFilter, deps: ReadDeps) {
     const reply = await read({ ...filter, now: sentAt, maxBytes })
     const offset = estimateOffset(reply.now, sentAt, host.clock.wall(), rtt)
     const gaps = [{ from: -Infinity, to: reply.begins }, ...readGaps(reply).filter(mayHideAbsence)]
-    replies.push({ member, reply, offset, gaps })
+    onReply({ member, reply, offset, gaps })
   }
   await ask(self, 0, Infinity, readLocal)
   const share = Math.floor(TOTAL_BUDGET_BYTES / Math.max(1, members.length))
-  const failed = await surveyMembers(host, members, isOver, (member, call) =>
+  return surveyMembers(host, members, isOver, (member, call) =>
     ask(member, member.rtt, share, (request) => {
       const body = encodeToBytes(messages.readRequest, request, messages.MAX_REQUEST_BYTES)
       return call(messages.READ_METHOD, body, messages.readResponse)
     }),
   )
-  return { replies, failed }
 }
 
 function mayHideAbsence({ topic, longestMs }: Gap): boolean {
@@ -103,11 +102,13 @@ export function addContext(
   })
 }
 
-export function toHistories(
-  replies: readonly Reply[],
+/** Returns the function that converts the replies of one survey. */
+export function createReplyReader(
   datacenters: ReadonlyMap<HostId, string>,
-): AgentHistory[] {
-  return replies.map(({ member: { name, hostId }, reply, offset, gaps }) =>
-    convertHistory({ name, hostId, dc: datacenters.get(hostId) ?? '' }, reply, offset, gaps),
-  )
+): (reply: Reply) => Testimony {
+  const parser = new EntryParser()
+  return ({ member: { name, hostId }, reply, offset, gaps }) => {
+    const node = { name, hostId, dc: datacenters.get(hostId) ?? '' }
+    return readTestimony(convertHistory(node, reply, offset, gaps, parser))
+  }
 }

@@ -30,9 +30,8 @@ export interface Disturbances {
  */
 export function addLostQuorums(
   outages: readonly ChargedOutage[],
-  entries: readonly Observation[],
+  records: readonly Observation[],
 ): Incident[] {
-  const records = entries.filter(({ event }) => event === 'quorum.lost' || event === 'ring.frozen')
   const losses =
     records.length === 0
       ? []
@@ -109,12 +108,12 @@ export class Involvement {
  * @param items one for each suspicion, whoever shared it
  */
 export function countDisturbances(
-  entries: readonly Observation[],
+  allStalls: readonly Observation[],
   items: readonly TimelineItem[],
   told: ReadonlySet<Observation>,
   isInOutage: (name: string, time: number) => boolean,
 ): Disturbances[] {
-  const stalls = entries.filter((entry) => entry.event === 'node.stalled' && !told.has(entry))
+  const stalls = allStalls.filter((entry) => !told.has(entry))
   const suspicions = items.filter(
     ({ event, name, first, observers }) =>
       event === 'member.refuted' &&

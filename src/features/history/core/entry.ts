@@ -1,4 +1,5 @@
 /** An entry of an agent's history, and the line of text in which it is stored and sent. */
+import { getOrCompute } from '../../../base/collections/cache.ts'
 import { tryParseJson } from '../../../base/wire/json.ts'
 import type { Millis } from '../../../base/machine.ts'
 import type { HostId } from '../../../gossip/identity.ts'
@@ -71,6 +72,39 @@ export function parseEntry(line: string): RecordedEntry | undefined {
   if (firstTag < 0) return entry
   const tags = mentions.slice(firstTag).map((tag) => tag.slice(TAG_PREFIX.length))
   return { ...entry, mentions: mentions.slice(0, firstTag), tags }
+}
+
+/** A line without mentions or tags. */
+const PLAIN_LINE = /^\[(0|[1-9]\d{0,14}),(.*"),(0|[1-9]\d{0,14})\]$/
+
+/**
+ * Parses the excerpts of many agents. Most of their lines differ only in the two numbers, so the
+ * rest is parsed once, and its strings are shared.
+ */
+export class EntryParser {
+  /** Bounded by the excerpts. */
+  private readonly known = new Map<string, RecordedEntry | undefined>();
+
+  /** @param shift is added to each time */
+  *parse(text: string, shift: Millis): Generator<RecordedEntry> {
+    for (const line of splitLines(text)) {
+      const [, time, rest, millis] = PLAIN_LINE.exec(line) ?? []
+      const entry = rest ? getOrCompute(this.known, rest, () => parseEntry(line)) : parseEntry(line)
+      if (entry === undefined) continue
+      const { event, hostId, name, detail, mentions } = entry
+      yield rest
+        ? {
+            time: Number(time) + shift,
+            event,
+            hostId,
+            name,
+            detail,
+            millis: Number(millis),
+            mentions,
+          }
+        : { ...entry, time: entry.time + shift }
+    }
+  }
 }
 
 export function matchesFilter(line: string, filter: HistoryFilter): boolean {

@@ -6,11 +6,11 @@ import type { Disturbances } from './consequences.ts'
 import { createIncident, type Incident } from './incident.ts'
 import { IncidentWording } from './incident-text.ts'
 import { findEvents, findFindings } from './local-incidents.ts'
-import { findMax, listObservations, splitWhere } from './observation.ts'
+import { findMax, splitWhere } from './observation.ts'
 import type { AgentHistory, SurveyedNode, Observation } from './observation.ts'
 import { findBrokenLinks, OutageFinder, type ChargedOutage } from './outage-incidents.ts'
 import { findRingChanges, findWaits } from './ring-incidents.ts'
-import { readTestimony } from './testimony.ts'
+import { readTestimony, type Testimony } from './testimony.ts'
 import { listItems, type TimelineItem } from './timeline.ts'
 
 /** The entries this long before and after a range are evidence for the incidents in it. */
@@ -37,16 +37,27 @@ export interface MergedHistory {
 
 export function mergeHistories(
   histories: readonly AgentHistory[],
+  options?: MergeOptions,
+): MergedHistory {
+  return mergeTestimonies(histories.map(readTestimony), options)
+}
+
+/** The second half of `mergeHistories`. An agent does the first for each reply as it arrives. */
+export function mergeTestimonies(
+  testimonies: readonly Testimony[],
   { unread = [], since = -Infinity, until = Infinity, readUntil = Infinity }: MergeOptions = {},
 ): MergedHistory {
-  const nodes = new Map([...unread, ...histories].map((node) => [node.hostId, node]))
-  const byAgent = histories.map(listObservations)
-  const testimonies = histories.map((agent, i) => readTestimony(agent, byAgent[i] ?? []))
-  const entries = byAgent.flat()
+  const nodes = new Map(
+    [...unread, ...testimonies.map(({ agent }) => agent)].map((node) => [node.hostId, node]),
+  )
+  const byAgent = testimonies.map(({ entries }) => entries)
+  const select = (...events: string[]): Observation[] =>
+    byAgent.flatMap((entries) => entries.filter(({ event }) => events.includes(event)))
 
   const outages = new OutageFinder(testimonies, nodes).find()
-  const items = listItems(entries, indexVerdicts(outages))
-  const faults = addLostQuorums(outages, entries)
+  markVerdicts(outages)
+  const items = listItems(byAgent)
+  const faults = addLostQuorums(outages, select('quorum.lost', 'ring.frozen'))
   const involvement = new Involvement(faults)
   const incidents = [
     ...[
@@ -64,7 +75,7 @@ export function mergeHistories(
   const listed = items.filter(({ first, last }) => first <= until && last >= since)
   const hostIds = new Map(nodes.values().map(({ name, hostId }) => [name, hostId]))
   const besides = countDisturbances(
-    entries.filter(({ time }) => isInRange(time)),
+    select('node.stalled').filter(({ time }) => isInRange(time)),
     listed,
     new Set(outages.flatMap(({ own }) => own)),
     (name, time) => involvement.includes(hostIds.get(name) ?? '', { from: time, to: time }),
@@ -77,13 +88,11 @@ export function mergeHistories(
   }
 }
 
-function indexVerdicts(outages: readonly ChargedOutage[]): Map<Observation, ChargedOutage> {
-  const index = new Map<Observation, ChargedOutage>()
+function markVerdicts(outages: readonly ChargedOutage[]): void {
   for (const outage of outages)
     for (const { entries } of outage.losses)
       for (const entry of entries)
-        if (/^member\.(down|up)$/.test(entry.event)) index.set(entry, outage)
-  return index
+        if (entry.event === 'member.down' || entry.event === 'member.up') entry.outage = outage
 }
 
 /** @returns the incidents, oldest first */

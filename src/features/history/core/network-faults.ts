@@ -2,17 +2,11 @@
  * Finds the faults of the network in the losses between nodes that were running. Losses that share a
  * node, and begin or end together, have one cause. Its two sides are those that they connect.
  */
+import { at } from '../../../base/assert.ts'
 import { getOrCompute } from '../../../base/collections/cache.ts'
 import type { Millis } from '../../../base/machine.ts'
 import type { HostId } from '../../../gossip/identity.ts'
-import {
-  findMax,
-  findMin,
-  overlaps,
-  splitWhere,
-  type NamedNode,
-  type TimeSpan,
-} from './observation.ts'
+import { findMax, overlaps, splitWhere, type NamedNode, type TimeSpan } from './observation.ts'
 import type { Loss } from './testimony.ts'
 
 /** The verdicts on one fault follow each other more closely than this. */
@@ -31,19 +25,23 @@ export function findNetworkFaults(all: readonly Loss[]): NetworkSplit[] {
   const faults: NetworkSplit[] = []
   const groups = groupLosses(all)
   for (let group = groups.pop(); group !== undefined; group = groups.pop()) {
-    const first = takeEarliest(findBipartition(group) ?? findWorstSide(group), group)
-    const crosses = (loss: Loss): boolean => listEnds(loss).some(({ hostId }) => first.has(hostId))
+    const parties = listParties(group)
+    const first = takeEarliest(findBipartition(parties) ?? findWorstSide(parties))
+    const crosses = ({ observer, subject }: Loss): boolean =>
+      first.has(observer.hostId) || first.has(subject.hostId)
     const end = findEnd(group.filter(crosses))
     const isIncluded = (loss: Loss): boolean => crosses(loss) && loss.from <= end.to
     const losses = group.filter(isIncluded)
-    const ends = new Map(losses.flatMap(listEnds).map((node) => [node.hostId, node]))
-    const { one = [], other = [] } = Object.groupBy(ends.values(), ({ hostId }) =>
-      first.has(hostId) ? 'one' : 'other',
+    const involved = losses.length === group.length ? parties : listParties(losses)
+    const { one = [], other = [] } = Object.groupBy(
+      involved.map(({ node }) => node),
+      ({ hostId }) => (first.has(hostId) ? 'one' : 'other'),
     )
     const sides = one.length <= other.length ? ([one, other] as const) : ([other, one] as const)
     faults.push({ sides, losses, from: Math.min(end.to, findUsualStart(losses)), ...end })
     const rest = losses.flatMap((loss) => takeRest(loss, end.to))
-    groups.push(...groupLosses([...group.filter((loss) => !isIncluded(loss)), ...rest]))
+    for (const next of groupLosses([...group.filter((loss) => !isIncluded(loss)), ...rest]))
+      groups.push(next)
   }
   return faults
 }
@@ -53,32 +51,25 @@ export function takeRest(loss: Loss, end: number): Loss[] {
   return loss.to - end > RECOVERY_MS ? [{ ...loss, from: end, downAt: end, entries: [] }] : []
 }
 
-function listEnds({ observer, subject }: Loss): NamedNode[] {
-  return [observer, subject]
-}
-
 /**
  * Returns the start of the most losses that begin together, and of equally many the later. A few
  * may be older, because their other end had a fault of its own.
  */
 export function findUsualStart(losses: readonly Loss[], gap = SAME_FAULT_MS): number {
-  const sorted = losses.toSorted((a, b) => a.from - b.from)
-  const bursts = splitWhere(sorted, (loss, previous) => loss.from - previous.from > gap)
+  const starts = Float64Array.from(losses, ({ from }) => from).sort()
+  const bursts = splitWhere([...starts], (from, previous) => from - previous > gap)
   const most = findMax(bursts, ({ length }) => length)
-  return bursts.findLast(({ length }) => length === most)?.[0].from ?? Infinity
+  return bursts.findLast(({ length }) => length === most)?.[0] ?? Infinity
 }
 
 /** Nodes that lost contact much later than the others of their side had a fault of their own. */
-function takeEarliest(side: ReadonlySet<HostId>, group: readonly Loss[]): Set<HostId> {
-  const starts = [...indexByNode(group)]
-    .filter(([node]) => side.has(node))
-    .map(([node, losses]) => ({ node, from: findMin(losses, ({ from }) => from) }))
-    .sort((a, b) => a.from - b.from)
+function takeEarliest(side: readonly Party[]): Set<HostId> {
+  const sorted = side.toSorted((a, b) => a.from - b.from)
   const [earliest = []] = splitWhere(
-    starts,
+    sorted,
     (it, previous) => it.from - previous.from > 2 * SAME_FAULT_MS,
   )
-  return new Set(earliest.map(({ node }) => node))
+  return new Set(earliest.map(({ node }) => node.hostId))
 }
 
 /** The median, because the last members are found again long after the network works. */
@@ -86,73 +77,85 @@ function findEnd(losses: readonly Loss[]): Pick<NetworkSplit, 'to' | 'isEndSeen'
   const ends = losses
     .filter(({ to, isEndSeen }) => isEndSeen || to === Infinity)
     .map(({ to }) => to)
-  const median = ends.sort((a, b) => (a < b ? -1 : Number(a > b)))[(ends.length - 1) >> 1]
+  const median = Float64Array.from(ends).sort()[(ends.length - 1) >> 1]
   return { to: median ?? findMax(losses, ({ to }) => to), isEndSeen: median !== undefined }
 }
 
 /** Joins, at each node, the losses that are neighbours by their starts or by their ends. */
 function groupLosses(losses: readonly Loss[]): Loss[][] {
-  const parents = new Map<Loss, Loss>()
-  const findRoot = (loss: Loss): Loss => {
-    let root = loss
-    for (let parent = parents.get(root); parent; parent = parents.get(root)) root = parent
-    if (root !== loss) parents.set(loss, root)
+  const parents = Int32Array.from(losses.keys())
+  const findRoot = (index: number): number => {
+    let root = index
+    while (parents[root] !== root) root = parents[root] = parents[parents[root] ?? 0] ?? 0
     return root
   }
-  const join = (unsorted: readonly Loss[], getTime: (loss: Loss) => number): void => {
-    const sorted = unsorted.toSorted((a, b) => getTime(a) - getTime(b))
-    for (const [i, loss] of sorted.entries()) {
-      const previous = sorted[i - 1]
-      if (
-        !previous ||
-        !overlaps(previous, loss) ||
-        getTime(loss) - getTime(previous) > SAME_FAULT_MS
-      )
-        continue
-      const root = findRoot(previous)
-      const other = findRoot(loss)
-      if (root !== other) parents.set(other, root)
+  const join = (indexes: number[], times: Float64Array): void => {
+    indexes.sort((a, b) => (times[a] ?? 0) - (times[b] ?? 0))
+    for (let i = 1; i < indexes.length; i++) {
+      const previous = at(indexes, i - 1)
+      const next = at(indexes, i)
+      const isClose = (times[next] ?? 0) - (times[previous] ?? 0) <= SAME_FAULT_MS
+      if (isClose && overlaps(at(losses, previous), at(losses, next)))
+        parents[findRoot(next)] = findRoot(previous)
     }
   }
-  for (const atNode of indexByNode(losses).values()) {
-    join(atNode, ({ from }) => from)
-    join(atNode, ({ to }) => Math.min(to, Number.MAX_SAFE_INTEGER))
+  const starts = Float64Array.from(losses, ({ from }) => from)
+  const ends = Float64Array.from(losses, ({ to }) => Math.min(to, Number.MAX_SAFE_INTEGER))
+  const byNode = new Map<HostId, number[]>()
+  losses.forEach(({ observer, subject }, index) => {
+    getOrCompute(byNode, observer.hostId, () => []).push(index)
+    getOrCompute(byNode, subject.hostId, () => []).push(index)
+  })
+  for (const indexes of byNode.values()) {
+    join(indexes, starts)
+    join(indexes, ends)
   }
-  return [...Map.groupBy(losses, findRoot).values()]
+  return [...Map.groupBy(losses, (_, index) => findRoot(index)).values()]
 }
 
-function indexByNode(losses: readonly Loss[]): Map<HostId, Loss[]> {
-  const index = new Map<HostId, Loss[]>()
-  for (const loss of losses)
-    for (const { hostId } of listEnds(loss)) getOrCompute(index, hostId, () => []).push(loss)
-  return index
+/** A node, with the nodes that it lost or that lost it. */
+interface Party {
+  readonly node: NamedNode
+  readonly others: Set<Party>
+  /** The start of its first loss. */
+  from: number
 }
 
-function listNeighbours(losses: readonly Loss[]): Map<HostId, Set<HostId>> {
-  const neighbours = new Map<HostId, Set<HostId>>()
-  for (const { observer, subject } of losses) {
-    getOrCompute(neighbours, observer.hostId, () => new Set()).add(subject.hostId)
-    getOrCompute(neighbours, subject.hostId, () => new Set()).add(observer.hostId)
+function listParties(losses: readonly Loss[]): Party[] {
+  const parties = new Map<HostId, Party>()
+  const getParty = (node: NamedNode, from: number): Party => {
+    const party = getOrCompute(parties, node.hostId, () => ({
+      node,
+      others: new Set<Party>(),
+      from,
+    }))
+    party.from = Math.min(party.from, from)
+    return party
   }
-  return neighbours
+  for (const { observer, subject, from } of losses) {
+    const lost = getParty(subject, from)
+    const loser = getParty(observer, from)
+    lost.others.add(loser)
+    loser.others.add(lost)
+  }
+  return [...parties.values()]
 }
 
 /** Returns the smaller of two sides within which nobody lost another, if there are such. */
-function findBipartition(group: readonly Loss[]): Set<HostId> | undefined {
-  const neighbours = listNeighbours(group)
-  const isFirst = new Map<HostId, boolean>(group.slice(0, 1).map((it) => [it.subject.hostId, true]))
+function findBipartition(parties: readonly Party[]): Party[] | undefined {
+  const isFirst = new Map([[at(parties, 0), true]])
   // The iteration also visits what it adds.
-  for (const [node, side] of isFirst)
-    for (const neighbour of neighbours.get(node) ?? [])
-      if (getOrCompute(isFirst, neighbour, () => !side) === side) return undefined
-  const first = new Set(isFirst.keys().filter((node) => isFirst.get(node)))
-  return 2 * first.size <= isFirst.size ? first : new Set(isFirst.keys()).difference(first)
+  for (const [party, side] of isFirst)
+    for (const other of party.others)
+      if (getOrCompute(isFirst, other, () => !side) === side) return undefined
+  const first = parties.filter((party) => isFirst.get(party))
+  return 2 * first.length <= parties.length ? first : parties.filter((party) => !isFirst.get(party))
 }
 
 /** Of several faults at once, returns the node with the most losses, and those that lost only the same. */
-function findWorstSide(group: readonly Loss[]): Set<HostId> {
-  const all = [...listNeighbours(group)]
-  const [, lost] = all.reduce((worst, each) => (each[1].size > worst[1].size ? each : worst))
-  const side = all.filter(([node, own]) => !lost.has(node) && own.isSubsetOf(lost))
-  return new Set(side.map(([node]) => node))
+function findWorstSide(parties: readonly Party[]): Party[] {
+  const { others } = parties.reduce((worst, it) =>
+    it.others.size > worst.others.size ? it : worst,
+  )
+  return parties.filter((party) => !others.has(party) && party.others.isSubsetOf(others))
 }

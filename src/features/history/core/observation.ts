@@ -1,6 +1,6 @@
 /** The input of the merge: what each agent recorded, on one clock. */
 import type { HostId } from '../../../gossip/identity.ts'
-import { parseEntry, splitLines, type RecordedEntry } from './entry.ts'
+import type { EntryParser, RecordedEntry } from './entry.ts'
 import type { HistoryExcerpt } from './excerpt.ts'
 
 export interface NamedNode {
@@ -20,18 +20,25 @@ export interface TimeSpan {
   readonly to: number
 }
 
-export interface AgentHistory extends SurveyedNode {
-  readonly entries: readonly RecordedEntry[]
+export interface StreamedHistory extends SurveyedNode {
+  /** Iterated once, so that a large survey need not keep them beside its observations. */
+  readonly entries: Iterable<RecordedEntry>
   /** The times of earlier entries may be wrong, because its clock has been set. */
   readonly uncertainUntil?: number
   /** When it may lack stalls, starts or stops. That it recorded none is then no evidence. */
   readonly gaps?: readonly TimeSpan[]
 }
 
+export interface AgentHistory extends StreamedHistory {
+  readonly entries: readonly RecordedEntry[]
+}
+
 /** An entry, with the agent that recorded it. */
 export interface Observation extends RecordedEntry {
-  readonly agent: AgentHistory
-  readonly isTimeUncertain: boolean
+  readonly agent: StreamedHistory
+  isTimeUncertain: boolean
+  /** Identifies the outage to which the merge has charged a down or an up. */
+  outage: object | undefined
 }
 
 /** For this long after a node has regained contact, it may be applying epochs that it missed. */
@@ -48,32 +55,47 @@ export function convertHistory(
   { text, clockSetAt, startedAt }: Pick<HistoryExcerpt, 'text' | 'clockSetAt' | 'startedAt'>,
   offset: number,
   gaps: readonly TimeSpan[],
-): AgentHistory {
-  const entries = splitLines(text).flatMap((line) => parseEntry(line) ?? [])
+  parser: EntryParser,
+): StreamedHistory {
   // The offset of today may not be that of an earlier run.
   const certainFrom = Math.max(clockSetAt, Math.abs(offset) > NEGLIGIBLE_OFFSET_MS ? startedAt : 0)
   return {
     ...node,
-    entries: offset === 0 ? entries : entries.map((it) => ({ ...it, time: it.time - offset })),
+    entries: parser.parse(text, -offset),
     uncertainUntil: certainFrom - offset,
     gaps: gaps.map(({ from, to }) => ({ from: from - offset, to: to - offset })),
   }
 }
 
 /** @returns the agent's entries, oldest first */
-export function listObservations(agent: AgentHistory): Observation[] {
+export function listObservations(agent: StreamedHistory): Observation[] {
   const { entries, uncertainUntil = -Infinity } = agent
-  let returnedAt = -Infinity
-  return entries
-    .toSorted((a, b) => a.time - b.time)
-    .map(({ time, event, hostId, name, detail, millis, mentions, tags = NO_TAGS }) => {
-      // 0.14.0 does not say whether it applied an epoch only on its return.
-      if (event === 'agent.ready' || event === 'member.up') returnedAt = time
-      const mayBeLate =
-        event === 'ring.changed' && tags === NO_TAGS && time - returnedAt < CATCH_UP_MS
-      const isTimeUncertain = time < uncertainUntil || mayBeLate
-      return { time, event, hostId, name, detail, millis, mentions, tags, agent, isTimeUncertain }
+  const all: Observation[] = []
+  for (const { time, event, hostId, name, detail, millis, mentions, tags = NO_TAGS } of entries) {
+    const isTimeUncertain = time < uncertainUntil
+    all.push({
+      time,
+      event,
+      hostId,
+      name,
+      detail,
+      millis,
+      mentions,
+      tags,
+      agent,
+      isTimeUncertain,
+      outage: undefined,
     })
+  }
+  let returnedAt = -Infinity
+  for (const entry of all.sort((a, b) => a.time - b.time)) {
+    const { event, time, tags } = entry
+    if (event === 'agent.ready' || event === 'member.up') returnedAt = time
+    // 0.14.0 does not say whether it applied an epoch only on its return.
+    else if (event === 'ring.changed' && tags === NO_TAGS && time - returnedAt < CATCH_UP_MS)
+      entry.isTimeUncertain = true
+  }
+  return all
 }
 
 const NO_TAGS: readonly string[] = []

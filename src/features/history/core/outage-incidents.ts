@@ -16,12 +16,12 @@ import { createIncident, type Incident } from './incident.ts'
 import { findNetworkFaults, findUsualStart, takeRest, type NetworkSplit } from './network-faults.ts'
 import { findMax, findMin, splitWhere } from './observation.ts'
 import type { SurveyedNode, NamedNode, Observation, TimeSpan } from './observation.ts'
-import type { NodeAbsence, Loss, Testimony } from './testimony.ts'
+import { endsLoss, type Loss, type NodeAbsence, type Testimony } from './testimony.ts'
 
 /** Covers the error of the clocks, and the time until a node that runs again has refuted. */
 const TOLERANCE_MS: Millis = 2500
-/** A shorter stall causes no down. */
-const MIN_STALL_MS: Millis = 500
+/** A shorter stall explains only a loss that is about as short. On a noisy host, one coincides with every fault. */
+const LONG_STALL_MS: Millis = 4000
 /** Nodes whose outages begin this close together have failed together. */
 const SAME_START_MS: Millis = 3000
 /** Hosts boot within this time of each other. */
@@ -38,19 +38,11 @@ export interface ChargedOutage {
 export class OutageFinder {
   private readonly testimonies: ReadonlyMap<HostId, Testimony>
   private readonly nodes: ReadonlyMap<HostId, SurveyedNode>
-  /** When any agent saw each member come up, or learned that it is gone; in order. */
-  private readonly returns: ReadonlyMap<HostId, readonly Observation[]>
+  private returnsByMember: ReadonlyMap<HostId, readonly Observation[]> | undefined
 
   constructor(testimonies: readonly Testimony[], nodes: ReadonlyMap<HostId, SurveyedNode>) {
     this.testimonies = new Map(testimonies.map((each) => [each.agent.hostId, each]))
     this.nodes = nodes
-    const returns = testimonies.flatMap(({ entries }) =>
-      entries.filter(({ event }) => /^member\.(up|left|removed)$/.test(event)),
-    )
-    this.returns = Map.groupBy(
-      returns.sort((a, b) => a.time - b.time),
-      ({ hostId }) => hostId,
-    )
   }
 
   find(): ChargedOutage[] {
@@ -99,9 +91,20 @@ export class OutageFinder {
     return isEndSeen || (testimony.entries.at(-1)?.time ?? -Infinity) > downAt
   }
 
+  /** When any agent saw the member come up, or learned that it is gone; in order. */
+  private listReturns({ hostId }: NamedNode): readonly Observation[] {
+    this.returnsByMember ??= Map.groupBy(
+      [...this.testimonies.values()]
+        .flatMap(({ entries }) => entries.filter(({ event }) => endsLoss(event)))
+        .sort((a, b) => a.time - b.time),
+      (entry) => entry.hostId,
+    )
+    return this.returnsByMember.get(hostId) ?? []
+  }
+
   /** Returns the end of an outage that only others saw. Its observers may have restarted meanwhile. */
   private findEnd({ subject, downAt, to }: Loss): number {
-    const returns = this.returns.get(subject.hostId) ?? []
+    const returns = this.listReturns(subject)
     const next = returns[partitionPoint(returns, ({ time }) => time <= downAt)]
     return next?.time ?? (this.nodes.get(subject.hostId)?.isDown ? Infinity : to)
   }
@@ -138,12 +141,11 @@ export class OutageFinder {
     return spells.map((spell) => {
       const end = findMax(spell, getEnd)
       const isSeen =
-        end === Infinity ||
-        this.returns.get(spell[0].subject.hostId)?.some(({ time }) => time === end)
+        end === Infinity || this.listReturns(spell[0].subject).some(({ time }) => time === end)
       const sides = { nodes: [spell[0].subject], peers: spell.map(({ observer }) => observer) }
       const fields = { kind: 'unreachable', start: spell[0].from, end, endsLater: !isSeen } as const
       return {
-        incident: createIncident({ ...fields, ...sides }, listEntries(spell)),
+        incident: createIncident({ ...fields, ...sides }, findBestEntry(spell)),
         losses: spell,
         own: [],
       }
@@ -161,7 +163,7 @@ export class OutageFinder {
     const kind = isCutOff ? 'cut-off' : 'unreachable'
     const cause = !isCutOff && wasLost(peers) ? 'mutual' : ''
     const fields = { kind, start, end, endsLater: !isEndSeen, nodes, peers, cause } as const
-    return { incident: createIncident(fields, listEntries(losses)), losses: [...losses], own: [] }
+    return { incident: createIncident(fields, findBestEntry(losses)), losses: [...losses], own: [] }
   }
 
   /** Counts the nodes that are not known to have been absent throughout. */
@@ -188,23 +190,17 @@ function explain(loss: Loss, absences: readonly NodeAbsence[]): Loss[] {
   const isRest = loss.entries.length === 0
   const earliestEnd = isRest ? loss.downAt : loss.downAt - TOLERANCE_MS
   const fits = ({ cause, from, to }: NodeAbsence): boolean => {
-    if (cause === 'stall') return to - from >= MIN_STALL_MS && from <= loss.downAt
+    if (cause === 'stall')
+      return to - from >= Math.min(LONG_STALL_MS, (loss.to - loss.from) / 2) && from <= loss.downAt
     // Of a run whose end is not known, a silence is the end only if it lasts until the next start.
     const isKnown = cause === 'stop' || cause === 'crash'
     const isLasting = loss.to >= to - TOLERANCE_MS || (loss.cause === 'crash' && !loss.isEndSeen)
     return from <= loss.downAt + TOLERANCE_MS && (isKnown || isLasting)
   }
-  let best: NodeAbsence | undefined
-  for (let i = partitionPoint(absences, ({ to }) => to <= earliestEnd); i < absences.length; i++) {
-    const absence = absences[i]
-    if (absence === undefined) break
-    if (fits(absence)) best = absence
-    if (
-      absence.to >= loss.downAt &&
-      (best !== undefined || absence.cause !== 'stall' || absence.from > loss.to)
-    )
-      break
-  }
+  // Those that end just before the verdict, and the first that ends after it.
+  const first = partitionPoint(absences, ({ to }) => to <= earliestEnd)
+  const next = partitionPoint(absences, ({ to }) => to <= loss.downAt)
+  const best = absences.slice(first, next + 1).findLast(fits)
   if (best === undefined) return [loss]
   best.losses.push(loss)
   return takeRest(loss, best.to).flatMap((rest) => explain(rest, absences))
@@ -273,7 +269,7 @@ function describeAbsence({
 }: NodeAbsence): ChargedOutage[] {
   const verdicts = losses.filter((loss) => loss.entries.length > 0)
   const toOutage = (fields: Pick<Incident, 'start'> & Partial<Incident>): ChargedOutage[] => {
-    const evidence = [...entries, ...listEntries(losses)]
+    const evidence = [...entries, ...findBestEntry(losses)]
     const incident = createIncident(
       { kind: 'down', end, nodes: [node], cause, ...fields },
       evidence,
@@ -360,7 +356,7 @@ export function findBrokenLinks(testimonies: readonly Testimony[]): Incident[] {
     ({ from: start, to: end, isEndSeen, sides: [nodes, peers], losses }) =>
       createIncident(
         { kind: 'link', start, end, endsLater: !isEndSeen, nodes, peers },
-        listEntries(losses),
+        findBestEntry(losses),
       ),
   )
 }
@@ -384,6 +380,8 @@ function groupBySubject(losses: readonly Loss[]): [HostId, Loss[]][] {
   ]
 }
 
-function listEntries(losses: readonly Loss[]): Observation[] {
-  return losses.flatMap(({ entries }) => entries)
+/** Returns an entry whose time is certain, or else any. That decides whether the incident's are. */
+function findBestEntry(losses: readonly Loss[]): readonly Observation[] {
+  const certain = losses.find(({ entries }) => entries.some((it) => !it.isTimeUncertain))
+  return (certain ?? losses.find(({ entries }) => entries.length > 0))?.entries ?? []
 }

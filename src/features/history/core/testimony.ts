@@ -3,8 +3,8 @@
  * and its losses of other members, which say nothing about whose fault they were.
  */
 import type { Millis } from '../../../base/machine.ts'
-import { findMax, overlaps, splitWhere } from './observation.ts'
-import type { AgentHistory, NamedNode, Observation, TimeSpan } from './observation.ts'
+import { findMax, listObservations, overlaps, splitWhere } from './observation.ts'
+import type { StreamedHistory, NamedNode, Observation, TimeSpan } from './observation.ts'
 
 /** A time in which a node did not run. `to` is infinite while it lasts. */
 export interface NodeAbsence extends TimeSpan {
@@ -19,7 +19,7 @@ export interface NodeAbsence extends TimeSpan {
 
 /** A time in which an observer had a member down, or a link broken. `to` is infinite while it lasts. */
 export interface Loss extends TimeSpan {
-  readonly observer: AgentHistory
+  readonly observer: StreamedHistory
   readonly subject: NamedNode
   /** The time of the verdict. The silence began at `from`. */
   readonly downAt: number
@@ -32,7 +32,7 @@ export interface Loss extends TimeSpan {
 }
 
 export interface Testimony {
-  readonly agent: AgentHistory
+  readonly agent: StreamedHistory
   readonly entries: readonly Observation[]
   /** In the order of their ends. */
   readonly absences: readonly NodeAbsence[]
@@ -42,13 +42,20 @@ export interface Testimony {
   readonly gaps: readonly TimeSpan[]
 }
 
-/** A process that runs for less between two stalls hardly answers. */
+/** A process that runs for less between two stalls, and for less than each of them, hardly answers. */
 const MIN_RUN_MS: Millis = 1000
 /** A starting agent records other events before `agent.ready`. */
-const SIGNS_OF_LIFE = /^(member\.|link\.|ring\.changed|agent\.ready)/
+const SIGNS_OF_LIFE: ReadonlySet<string> = new Set([
+  ...['member.up', 'member.down', 'member.refuted', 'member.left', 'member.removed'],
+  ...['link.broken', 'link.healed', 'ring.changed', 'agent.ready'],
+])
 
-/** @param entries oldest first */
-export function readTestimony(agent: AgentHistory, entries: readonly Observation[]): Testimony {
+export function endsLoss(event: string): boolean {
+  return event === 'member.up' || event === 'member.left' || event === 'member.removed'
+}
+
+export function readTestimony(agent: StreamedHistory): Testimony {
+  const entries = listObservations(agent)
   const members = new LossTracker(agent)
   const links = new LossTracker(agent)
   const stalls: Observation[] = []
@@ -72,10 +79,10 @@ export function readTestimony(agent: AgentHistory, entries: readonly Observation
     // The verdicts of a node that is stopping belong to its stop.
     else if (stop !== undefined) continue
     else if (event === 'member.down') members.open(entry)
-    else if (/^member\.(up|left|removed)$/.test(event)) members.close(entry)
+    else if (endsLoss(event)) members.close(entry)
     else if (event === 'link.broken') links.open(entry)
     else if (event === 'link.healed') links.close(entry)
-    if (SIGNS_OF_LIFE.test(event)) seenAt = time
+    if (SIGNS_OF_LIFE.has(event)) seenAt = time
   }
   if (stop !== undefined)
     runEnds.push({
@@ -118,7 +125,9 @@ function describeRunEnd(
 function joinStalls(node: NamedNode, stalls: readonly Observation[]): NodeAbsence[] {
   return splitWhere(
     stalls,
-    (stall, previous) => stall.time - stall.millis - previous.time > MIN_RUN_MS,
+    (stall, previous) =>
+      stall.time - stall.millis - previous.time >
+      Math.min(MIN_RUN_MS, stall.millis, previous.millis),
   ).map((entries) => {
     const from = entries[0].time - entries[0].millis
     const to = findMax(entries, ({ time }) => time)
@@ -128,10 +137,10 @@ function joinStalls(node: NamedNode, stalls: readonly Observation[]): NodeAbsenc
 
 class LossTracker {
   readonly losses: Loss[] = []
-  private readonly observer: AgentHistory
+  private readonly observer: StreamedHistory
   private readonly verdicts = new Map<string, Observation>()
 
-  constructor(observer: AgentHistory) {
+  constructor(observer: StreamedHistory) {
     this.observer = observer
   }
 

@@ -1,5 +1,6 @@
 /** Lists the entries of all agents unfolded: one item for each occurrence, whoever recorded it. */
 import { at } from '../../../base/assert.ts'
+import { getOrCompute } from '../../../base/collections/cache.ts'
 import type { Millis } from '../../../base/machine.ts'
 import type { RecordedEntry } from './entry.ts'
 import type { Observation } from './observation.ts'
@@ -37,22 +38,20 @@ const OWN_EVENTS = new Map<string, { explains: readonly string[]; endedBy?: read
 ])
 
 /**
- * @param outages the outage of which each down or up is a verdict. Verdicts on different outages are
- *   different items, however close they are.
+ * Verdicts on different outages are different items, however close they are.
  * @returns the items, oldest first
  */
-export function listItems(
-  observations: readonly Observation[],
-  outages: ReadonlyMap<Observation, object>,
-): TimelineItem[] {
-  const sorted = observations.toSorted((a, b) => a.time - b.time)
-  const items = [...Map.groupBy(sorted, (each) => outages.get(each))]
-    .flatMap(([, entries]) =>
-      [...Map.groupBy(entries, getOccurrenceKey).values()].flatMap((same) =>
-        // The text of a ring change has its epoch, and a member that was down applies it much later.
-        splitOccurrences(same, same[0]?.event === 'ring.changed' ? Infinity : MAX_GAP_MS),
-      ),
-    )
+export function listItems(byAgent: readonly (readonly Observation[])[]): TimelineItem[] {
+  const bySubject = new Map<object | string, Observation[]>()
+  for (const entries of byAgent)
+    for (const entry of entries)
+      getOrCompute(bySubject, entry.outage ?? entry.hostId, () => []).push(entry)
+  const items = [...bySubject.values()]
+    .flatMap((same) => divide(same, ({ hostId }) => hostId))
+    .flatMap((same) => divide(same, ({ event }) => event))
+    // Agents can differ on the cause of a down, which is the same down all the same.
+    .flatMap((same) => divide(same, ({ event, detail }) => (event === 'member.down' ? '' : detail)))
+    .flatMap((same) => splitOccurrences(same.sort((a, b) => a.time - b.time)))
     .map(toItem)
     .sort((a, b) => a.first - b.first)
   const attached = new Set(
@@ -61,13 +60,17 @@ export function listItems(
   return items.filter((item) => !attached.has(item))
 }
 
-/** Agents can differ on the cause of a down, which is the same down all the same. */
-function getOccurrenceKey({ event, hostId, detail }: Observation): string {
-  return `${event} ${hostId} ${event === 'member.down' ? '' : detail}`
+function divide(entries: Observation[], getKey: (entry: Observation) => string): Observation[][] {
+  const first = getKey(at(entries, 0))
+  return entries.every((it) => getKey(it) === first)
+    ? [entries]
+    : [...Map.groupBy(entries, getKey).values()]
 }
 
 /** An agent records an occurrence once. If it appears again, the widest gap in between ends the group. */
-function splitOccurrences(sorted: readonly Observation[], maxGap: Millis): Observation[][] {
+function splitOccurrences(sorted: readonly Observation[]): Observation[][] {
+  // The text of a ring change has its epoch, and a member that was down applies it much later.
+  const maxGap = at(sorted, 0).event === 'ring.changed' ? Infinity : MAX_GAP_MS
   const gapBefore = (i: number): Millis => at(sorted, i).time - at(sorted, i - 1).time
   const groups: Observation[][] = []
   const lastIndexByAgent = new Map<Observation['agent'], number>()
@@ -86,14 +89,12 @@ function splitOccurrences(sorted: readonly Observation[], maxGap: Millis): Obser
 }
 
 /** The entries whose times can be trusted date the item. */
-function toItem(group: readonly Observation[]): TimelineItem {
+function toItem(group: Observation[]): TimelineItem {
   const timely = group.filter(({ tags }) => tags?.includes('late') !== true)
   const onRightClocks = timely.filter(({ time, agent }) => time >= (agent.uncertainUntil ?? 0))
   const timed = [onRightClocks, timely].find(({ length }) => length > 0) ?? group
   const { event, hostId, name, time, mentions } = at(timed, 0)
-  const [usual = []] = [...Map.groupBy(group, ({ detail }) => detail).values()].sort(
-    (a, b) => b.length - a.length,
-  )
+  const [usual = []] = divide(group, ({ detail }) => detail).sort((a, b) => b.length - a.length)
   return {
     event: timely.length === 0 ? 'ring.caught-up' : event,
     hostId,
@@ -101,7 +102,7 @@ function toItem(group: readonly Observation[]): TimelineItem {
     detail: at(usual, 0).detail,
     millis: group.reduce((most, { millis }) => Math.max(most, millis), -Infinity),
     mentions,
-    tags: [...new Set(group.flatMap(({ tags = [] }) => tags))],
+    tags: event === 'ring.changed' ? [...new Set(group.flatMap(({ tags = [] }) => tags))] : [],
     first: time,
     last: at(timed, timed.length - 1).time,
     observers: group.map(({ agent }) => agent.name),
