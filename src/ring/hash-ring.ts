@@ -1,13 +1,13 @@
 /** Consistent hashing for members that agree on a member list, but on no history of joins. */
 import { DEFAULT_RACK } from './member.ts'
 import { Ring } from './ring.ts'
-import { tokenOf } from './token.ts'
+import { tokenOf, type Token } from './token.ts'
 
 /**
  * A member's share of the keys then has a standard deviation of about 9%. Changing this number or
  * the hashed text would make two versions disagree on the owners of keys.
  */
-const TOKENS_PER_MEMBER = 128
+export const TOKENS_PER_MEMBER = 128
 
 /**
  * Builds a ring in which each member's tokens depend only on its ID. The same IDs give the same ring
@@ -15,7 +15,7 @@ const TOKENS_PER_MEMBER = 128
  * once. All members are in the datacenter `dc1` and the rack `rack1`.
  *
  * @example
- *   hashRing(cluster.members().map(({ address }) => address)).ownerOfKey('user:17')?.id
+ *   hashRing(['cache-1:6379', 'cache-2:6379']).ownerOfKey('user:17')?.id
  */
 export function hashRing(ids: Iterable<string>): Ring {
   return Ring.of(
@@ -23,7 +23,15 @@ export function hashRing(ids: Iterable<string>): Ring {
       id,
       dc: 'dc1',
       rack: DEFAULT_RACK,
-      tokens: Array.from({ length: TOKENS_PER_MEMBER }, (_, i) => tokenOf(`${id}#${i}`)),
+      tokens: hashTokens(id, TOKENS_PER_MEMBER),
     })),
   )
+}
+
+/** Returns the first `count` tokens of an ID. Another count only adds or removes tokens. */
+export function hashTokens(id: string, count: number): Token[] {
+  const prefix = `${id}#`
+  const tokens: Token[] = []
+  for (let i = 0; i < count; i++) tokens.push(tokenOf(prefix + String(i)))
+  return tokens
 }

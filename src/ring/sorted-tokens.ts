@@ -95,21 +95,47 @@ export function truncateSorted(sorted: SortedTokens, size: number): SortedTokens
   return { hi: hi.slice(0, size), lo: lo.slice(0, size), owners: owners.slice(0, size) }
 }
 
-export function mergeSorted(a: SortedTokens, b: SortedTokens): SortedTokens {
-  const merged = allocateSortedTokens(a.hi.length + b.hi.length)
-  let i = 0
-  for (let j = 0; j <= b.hi.length; j++) {
-    for (; i < a.hi.length && (j === b.hi.length || comesFirst(a, i, b, j)); i++)
-      copyToken(a, i, merged, i + j)
-    if (j < b.hi.length) copyToken(b, j, merged, i + j)
-  }
-  return merged
+interface MergeInput {
+  readonly tokens: SortedTokens
+  /** Each owner's index in the result, or -1 to drop its tokens. */
+  readonly newOwners: Int32Array
 }
 
-function comesFirst(a: SortedTokens, i: number, b: SortedTokens, j: number): boolean {
-  const upper = (a.hi[i] ?? 0) - (b.hi[j] ?? 0)
-  const order = upper === 0 ? (a.lo[i] ?? 0) - (b.lo[j] ?? 0) : upper
-  return order < 0 || (order === 0 && at(a.owners, i) < at(b.owners, j))
+/** Merges two lists whose remaining tokens are all different. */
+export function mergeSorted(a: MergeInput, b: MergeInput): SortedTokens {
+  const merged = allocateSortedTokens(a.tokens.hi.length + b.tokens.hi.length)
+  let size = 0
+  let from = 0
+  for (let j = 0; j < b.tokens.hi.length; j++) {
+    const hi = b.tokens.hi[j] ?? 0
+    const lo = b.tokens.lo[j] ?? 0
+    let to = from
+    while (to < a.tokens.hi.length && isBelow(a.tokens, to, hi, lo)) to++
+    size = appendRun(merged, size, a, from, to)
+    size = appendRun(merged, size, b, j, j + 1)
+    from = to
+  }
+  return truncateSorted(merged, appendRun(merged, size, a, from, a.tokens.hi.length))
+}
+
+/** Appends the positions `from` to `to` of the input to the first `size` of `out`. Returns the new size. */
+function appendRun(
+  out: SortedTokens,
+  size: number,
+  { tokens: { hi, lo, owners }, newOwners }: MergeInput,
+  from: number,
+  to: number,
+): number {
+  const { hi: outHi, lo: outLo, owners: outOwners } = out
+  let end = size
+  for (let i = from; i < to; i++) {
+    const owner = newOwners[owners[i] ?? 0] ?? -1
+    if (owner < 0) continue
+    outHi[end] = hi[i] ?? 0
+    outLo[end] = lo[i] ?? 0
+    outOwners[end++] = owner
+  }
+  return end
 }
 
 /** Builds the search index, with about one entry per token. */
@@ -118,12 +144,13 @@ export function buildPrefixIndex({ hi }: SortedTokens): PrefixIndex {
   const bits = Math.min(Math.max(32 - Math.clz32(size), 1), 20)
   const shift = 32 - bits
   const starts = new Uint32Array((1 << bits) + 1)
-  let entry = 0
+  // Counting and summing has no branch that depends on the tokens, and so none to mispredict.
   for (let i = 0; i < size; i++) {
-    const prefix = toUnsignedOrder(hi[i] ?? 0) >>> shift
-    while (entry <= prefix) starts[entry++] = i
+    const next = (toUnsignedOrder(hi[i] ?? 0) >>> shift) + 1
+    starts[next] = (starts[next] ?? 0) + 1
   }
-  starts.fill(size, entry)
+  for (let entry = 1, sum = 0; entry < starts.length; entry++)
+    starts[entry] = sum += starts[entry] ?? 0
   return { starts, shift }
 }
 

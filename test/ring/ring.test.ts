@@ -113,6 +113,18 @@ describe('a ring', () => {
     )
   })
 
+  test('after an update of several members equals a ring of the resulting ones', async () => {
+    await fc.assert(
+      fc.property(anyClaims(), anyClaims({ max: 3 }), fc.nat(3), (before, added, leaves) => {
+        const removedIds = new Set([...before.slice(0, leaves), ...added].map(({ id }) => id))
+        const after = [...before.filter(({ id }) => !removedIds.has(id)), ...added]
+        expect(snapshotRing(Ring.of(before).update(removedIds, added))).toEqual(
+          snapshotRing(Ring.of(after)),
+        )
+      }),
+    )
+  })
+
   test('after a leave equals a ring that never had the member', async () => {
     await fc.assert(
       fc.property(anyClaims({ min: 1 }), fc.nat(), (assignments, n) => {
