@@ -1,22 +1,10 @@
-/** Three members route a key to the same owner, whatever the order in which they met. */
-import { createMembership, type Membership } from 'murmuration-cluster/gossip'
+/** Spreads keys over a fixed list of servers. A fourth server takes keys, and no other key moves. */
 import { hashRing } from 'murmuration-cluster/ring'
 
-/** Returns a function from a key to the name of its owner. */
-function createRouter(cluster: Membership): (key: string) => string | undefined {
-  const buildRing = () => hashRing(cluster.members().map(({ name }) => name))
-  let ring = buildRing()
-  for (const event of ['join', 'leave', 'failure'] as const)
-    cluster.on(event, () => (ring = buildRing()))
-  return (key) => ring.ownerOfKey(key)?.id
-}
+const three = hashRing(['a', 'b', 'c'])
+const four = hashRing(['d', 'c', 'b', 'a'])
 
-await using a = await createMembership({ name: 'a', bind: '127.0.0.1:0' })
-const seeds = [a.self.address]
-await using b = await createMembership({ name: 'b', bind: '127.0.0.1:0', seeds })
-await b.joined
-await using c = await createMembership({ name: 'c', bind: '127.0.0.1:0', seeds })
-await c.joined
-
-for (const cluster of [a, b, c])
-  console.log(`${cluster.self.name} routes user:17 to ${createRouter(cluster)('user:17')}`)
+const keys = Array.from({ length: 1000 }, (_, i) => `user:${i}`)
+const moved = keys.filter((key) => three.ownerOfKey(key)?.id !== four.ownerOfKey(key)?.id)
+const receivers = new Set(moved.map((key) => four.ownerOfKey(key)?.id))
+console.log(`${moved.length} of ${keys.length} keys move, to ${[...receivers].join(' and ')}`)

@@ -7,8 +7,8 @@ export class MembershipError extends Error {
   override readonly name = 'MembershipError'
   /**
    * A stable code: `options.invalid`, `metadata.invalid`, `metadata.too-large`, `member.stopped`,
-   * `member.rejected`, `runtime.unsupported`, `cipher.unavailable`, or one of the socket errors
-   * `port.taken`, `address.absent`, `address.refused` and `host.unknown`.
+   * `member.rejected`, `metrics.taken`, `runtime.unsupported`, `cipher.unavailable`, or one of the
+   * socket errors `port.taken`, `address.absent`, `address.refused` and `host.unknown`.
    */
   readonly code: string
 

@@ -52,6 +52,8 @@ const PING_INTERVAL_MS = 500
 const MAX_PING_INTERVAL_MS = 30_000
 
 export class MemberList {
+  /** Rises whenever `toArray` changes, which includes the local member's entry. */
+  version = 0
   private readonly gossip: MemberSource
   private readonly self: HostId
   /** Bounded by gossip's member table, like the other collections. */
@@ -60,6 +62,7 @@ export class MemberList {
   /** The listed members other than the local one, by the keys of `listKeys`. */
   private readonly byKey = new Map<string, HostId[]>()
   private changes: MemberListChange[] = []
+  private isClosed = false
 
   constructor(gossip: MemberSource, self: HostId, now: Millis) {
     this.gossip = gossip
@@ -73,7 +76,13 @@ export class MemberList {
 
   /** Returns the members in the order in which they joined this list. */
   toArray(): ClusterMember[] {
-    return [...this.listed.values()].map(({ member }) => member)
+    return this.isClosed ? [] : [...this.listed.values()].map(({ member }) => member)
+  }
+
+  /** Empties `toArray`, because a member that has stopped knows nothing about the cluster. */
+  close(): void {
+    this.isClosed = true
+    this.version++
   }
 
   /** Reads one member from gossip again. */
@@ -153,7 +162,9 @@ export class MemberList {
     const member = isSame ? previous : current
     this.waiting.delete(hostId)
     this.listed.set(hostId, { member, metadataVersion })
-    if (isSame || hostId === this.self) return
+    if (isSame) return
+    this.version++
+    if (hostId === this.self) return
     if (previous !== undefined) this.removeKeys(previous)
     for (const key of listKeys(member))
       this.byKey.set(key, [...(this.byKey.get(key) ?? []), hostId])
@@ -165,6 +176,7 @@ export class MemberList {
     const member = this.get(hostId)
     if (member === undefined || hostId === this.self) return
     this.listed.delete(hostId)
+    this.version++
     this.removeKeys(member)
     this.changes.push({ kind, member })
   }

@@ -2,6 +2,7 @@
 import type { EventEmitter } from 'node:events'
 import type { MembershipError } from './error.ts'
 import type { ClusterMember } from './member-list.ts'
+import type { MemberRing, MemberRingOptions } from './ring/member-ring.ts'
 import type { MemberMetadata } from './metadata.ts'
 import type { MembershipWarning } from './warnings.ts'
 
@@ -24,6 +25,24 @@ export interface MembershipEvents {
   error: [error: MembershipError]
 }
 
+/** What this member's failure detector knows about a peer. Other members may know something else. */
+export interface MemberLiveness {
+  /** Whether the peer is suspected. It stays in `members()` and in rings until it fails. */
+  readonly suspected: boolean
+  /**
+   * For a suspect, the phi of its silence, which fails it at `gossip.phiThreshold`. Otherwise 0, or
+   * null if this member is not one of the few that monitor it.
+   */
+  readonly phi: number | null
+}
+
+/** What a member needs of a registry of `@prometheus-io/client` or `prom-client`. */
+export interface MemberMetricRegistry {
+  getSingleMetric(name: string): unknown
+  registerMetric(metric: object): void
+  removeSingleMetric(name: string): void
+}
+
 /** This process's membership in a cluster. Disposing of it calls `leave`. */
 export interface Membership extends EventEmitter<MembershipEvents>, AsyncDisposable {
   /** The local member. */
@@ -38,6 +57,33 @@ export interface Membership extends EventEmitter<MembershipEvents>, AsyncDisposa
    * it is declared failed. Empty after this member has stopped.
    */
   members(): ClusterMember[]
+  /**
+   * Returns a consistent-hash ring that always has the present `members()`. Keep it: each call
+   * builds another.
+   *
+   * @throws {MembershipError} if an option is invalid
+   * @since 0.15.0
+   *
+   * @example
+   *   const ring = cluster.ring({ filter: ({ metadata }) => 'url' in metadata })
+   *   console.log(ring.owner('user:17')?.metadata['url'])
+   */
+  ring(options?: MemberRingOptions): MemberRing
+  /**
+   * Returns what the failure detector knows now, or undefined if `members()` lacks the member.
+   *
+   * @param member a member, or its `id`
+   * @since 0.15.0
+   */
+  liveness(member: ClusterMember | string): MemberLiveness | undefined
+  /**
+   * Adds an agent's metrics of membership, gossip and encryption to the application's registry,
+   * until this member stops.
+   *
+   * @throws {MembershipError} if the registry has the metrics of an agent or of another member
+   * @since 0.15.0
+   */
+  registerMetrics(registry: MemberMetricRegistry): Promise<void>
   /**
    * Replaces the local member's metadata. Each key is gossiped separately, so others may see a
    * change of several keys as several updates.

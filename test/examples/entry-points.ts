@@ -21,7 +21,7 @@ const EXPECTED_OUTPUT: Readonly<Record<string, RegExp>> = {
   './client': /^ada is up\n$/,
   './socket.io': /^the other server says: hello\n$/,
   './gossip': /^bob joined\nbob is now a cache\nmembers: ada, bob\nbob left\n$/,
-  './ring': /^a routes user:17 to ([abc])\nb routes user:17 to \1\nc routes user:17 to \1\n$/,
+  './ring': /^2\d\d of 1000 keys move, to d\n$/,
   './simulate': /^(\{.+\} \d+\.\d ms, [\d.]+ hops\n){4}$/,
   './storage': /^fruit\/apple = green\nfruit\/cherry = red\n$/,
   './store': /^colour = blue\n$/,

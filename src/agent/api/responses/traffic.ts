@@ -5,6 +5,7 @@ import type { DatagramTransport } from '../../net/datagrams.ts'
 import type { Log } from '../../events/log.ts'
 import type { StateStore } from '../../disk/state-store.ts'
 import type { StreamTransport } from '../../net/streams.ts'
+import { listTransportCounters } from '../../net/transport-counters.ts'
 import type { Throughput } from './throughput.ts'
 
 export function collectTrafficCounters(
@@ -14,20 +15,7 @@ export function collectTrafficCounters(
   log: Log,
 ): readonly Counter[] {
   return [
-    { name: 'datagrams_received', value: datagrams.received },
-    { name: 'datagrams_sent', value: datagrams.sent },
-    { name: 'datagram_bytes_received', value: datagrams.receivedBytes },
-    { name: 'datagram_bytes_sent', value: datagrams.sentBytes },
-    { name: 'datagrams_unsent', value: datagrams.sendFailures },
-    { name: 'streams_accepted', value: streams.accepted },
-    { name: 'streams_opened', value: streams.opened },
-    { name: 'stream_frames_received', value: streams.framesIn },
-    { name: 'stream_frames_sent', value: streams.framesOut },
-    { name: 'stream_bytes_received', value: streams.bytesIn },
-    { name: 'stream_bytes_sent', value: streams.bytesOut },
-    { name: 'stream_junk_oversized', value: streams.oversized },
-    { name: 'stream_overflows', value: streams.overflowed },
-    { name: 'streams_silent', value: streams.anonymousEvictions },
+    ...listTransportCounters(datagrams, streams),
     { name: 'store_batches', value: store.batches },
     { name: 'store_failures', value: store.failures },
     { name: 'log_lines_dropped', value: log.dropped },

@@ -36,8 +36,6 @@ import { watchKeyring, openKeyring, writeKeyring } from '../../../agent/disk/key
 import { openLoopbackKey } from '../../../agent/disk/loopback-key.ts'
 import { formatKeyLabel, type Keyring, type Mode } from '../../../agent/keys/keyring.ts'
 import {
-  TRAFFIC_REJECTION_REASONS,
-  REJECTION_METRICS,
   REJECTION_DESCRIPTIONS,
   TrafficRejections,
   type TrafficRejectionReason,
@@ -195,10 +193,7 @@ export class Encryption implements TransportEncryption {
   }
 
   get counters(): readonly Counter[] {
-    return TRAFFIC_REJECTION_REASONS.map((reason) => ({
-      name: REJECTION_METRICS[reason],
-      value: this.rejections.count(reason),
-    }))
+    return this.rejections.counters
   }
 
   private getEffectiveMode({ mode }: Keyring): Mode {

@@ -19,12 +19,14 @@ import {
   TrafficRejections,
   type PeerRejections,
 } from './traffic-rejections.ts'
+import type { Counter } from '../../../agent/system/counter.ts'
 import type { Scope } from '../../../agent/system/scope.ts'
 
 export class InMemoryEncryption implements MemberEncryption {
   readonly cipher: KeyringCipher
   private readonly mode: Mode
   private readonly scope: Scope
+  private readonly rejections: TrafficRejections
   private keyring: Keyring
   private host: MemberEncryptionHost | undefined
   private rotation: KeyRotation | undefined
@@ -34,9 +36,13 @@ export class InMemoryEncryption implements MemberEncryption {
     this.keyring = keyring
     this.mode = keyring.mode ?? 'require'
     if (this.mode !== 'off') checkCipherAvailable()
-    const rejections = new TrafficRejections(scope, (report) => this.warnOfRejections(report))
-    this.cipher = new KeyringCipher(cluster, keyring, this.mode, rejections)
+    this.rejections = new TrafficRejections(scope, (report) => this.warnOfRejections(report))
+    this.cipher = new KeyringCipher(cluster, keyring, this.mode, this.rejections)
     renewSessionOnResume(scope, this.cipher)
+  }
+
+  get counters(): readonly Counter[] {
+    return this.rejections.counters
   }
 
   start(host: MemberEncryptionHost): void {

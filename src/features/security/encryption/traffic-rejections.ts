@@ -4,6 +4,7 @@
  */
 import type { Address, Millis } from '../../../base/machine.ts'
 import { monotonic } from '../../../agent/system/clock.ts'
+import type { Counter } from '../../../agent/system/counter.ts'
 import type { MetricName } from '../../../agent/system/metric-definitions.ts'
 import { DATAGRAM_FAULTS, type DatagramFault } from './datagram-opener.ts'
 import type { TunnelFault } from './tunnels.ts'
@@ -25,7 +26,7 @@ export const REJECTION_DESCRIPTIONS: Readonly<Record<TrafficRejectionReason, str
 }
 
 /** The metric that counts each reason. */
-export const REJECTION_METRICS: Readonly<Record<TrafficRejectionReason, MetricName>> = {
+const REJECTION_METRICS: Readonly<Record<TrafficRejectionReason, MetricName>> = {
   plain: 'datagrams_refused_plain',
   truncated: 'datagrams_refused_truncated',
   unknownKey: 'datagrams_refused_unknown_key',
@@ -77,6 +78,13 @@ export class TrafficRejections {
       report(rejections)
       if (rejections.length > 0) this.reportTimer.restart(REPORT_INTERVAL_MS)
     })
+  }
+
+  get counters(): readonly Counter[] {
+    return TRAFFIC_REJECTION_REASONS.map((reason) => ({
+      name: REJECTION_METRICS[reason],
+      value: this.count(reason),
+    }))
   }
 
   count(reason: TrafficRejectionReason): number {

@@ -1,0 +1,25 @@
+import { createServer, type IncomingMessage } from 'node:http'
+import { blob } from 'node:stream/consumers'
+import { createMembership } from 'murmuration-cluster/gossip'
+
+const [url = '', bind = '', ...seeds] = process.argv.slice(2)
+const cluster = await createMembership({ cluster: 'cache', bind, seeds, metadata: { url } })
+const ring = cluster.ring({ filter: ({ metadata }) => 'url' in metadata })
+const ownerOf = (key: string) => ring.owner(key)?.metadata['url']
+const cache = new Map<string, Blob>()
+ring.on('change', () => cache.forEach((_, key) => ownerOf(key) === url || cache.delete(key)))
+
+async function serve(request: IncomingMessage): Promise<Response> {
+  const key = new URL(request.url ?? '/', url).pathname
+  const put = request.method === 'PUT' ? { method: 'PUT', body: await blob(request) } : undefined
+  if (ownerOf(key) !== url && 'hop' in request.headers) throw new Error('the rings differ')
+  if (ownerOf(key) !== url) return fetch(`${ownerOf(key)}${key}`, { ...put, headers: { hop: '1' } })
+  if (put) cache.set(key, put.body)
+  return new Response(cache.get(key), { status: cache.has(key) ? 200 : 404 })
+}
+await cluster.joined
+createServer((request, response) => {
+  serve(request)
+    .then(async (reply) => response.writeHead(reply.status).end(await reply.bytes()))
+    .catch(() => (response.headersSent ? response.destroy() : response.writeHead(503).end()))
+}).listen({ host: new URL(url).hostname, port: Number(new URL(url).port) })
