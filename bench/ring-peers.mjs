@@ -29,7 +29,7 @@ function isInstalled(name) {
 }
 
 /** @type {(points: number, options: object) => (nodes: readonly Node[]) => Peer} */
-const consistentHash = (points, options) => (nodes) => {
+export const consistentHash = (points, options) => (nodes) => {
   const ConsistentHash = load('consistent-hash')
   const ring = new ConsistentHash({ controlPoints: points, ...options })
   for (const { name } of nodes) ring.add(name)

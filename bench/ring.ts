@@ -14,49 +14,11 @@ import { Placement } from '../src/ring/placement.ts'
 import { networkTopologyStrategy } from '../src/ring/replication.ts'
 import { Ring } from '../src/ring/ring.ts'
 import { formatToken } from '../src/ring/token.ts'
+import { measureCpu, measureRates, texts, type Lookup } from './lookups.ts'
 import { printRecord, type RecordOf } from './publish/records.ts'
 import { listInstalledPeers } from './ring-peers.mjs'
-import { median } from './statistics.ts'
 
-const KEYS = 16384
-const ROUNDS = 15
-const ROUND_MS = 20
 const RF3 = networkTopologyStrategy({ dc1: 3 })
-
-function cpuMillis(): number {
-  const { user, system } = process.threadCpuUsage()
-  return (user + system) / 1000
-}
-
-type Lookup = (key: string) => unknown
-
-/** Returns each lookup's calls per second of CPU time. */
-function measureRates(lookups: readonly Lookup[], keys: readonly string[]): number[] {
-  const runRound = (): number[] => lookups.map((lookup) => measureRate(lookup, keys))
-  // The first rounds include compilation.
-  const rounds = Array.from({ length: 2 + ROUNDS }, runRound).slice(2)
-  return lookups.map((_, i) => median(rounds.map((rates) => at(rates, i))))
-}
-
-function measureRate(lookup: Lookup, keys: readonly string[]): number {
-  const start = cpuMillis()
-  for (let calls = 0; ;) {
-    for (const end = calls + 2000; calls < end; calls++) lookup(keys[calls & (KEYS - 1)] ?? '')
-    const used = cpuMillis() - start
-    if (used >= ROUND_MS) return (calls / used) * 1000
-  }
-}
-
-/** The median CPU time of `times` calls, in milliseconds. */
-function measureCpu(times: number, call: (i: number) => unknown): number {
-  return median(
-    Array.from({ length: times }, (_, i) => {
-      const start = cpuMillis()
-      call(i)
-      return cpuMillis() - start
-    }),
-  )
-}
 
 async function measureHeapAfterGc(): Promise<number> {
   const collectGarbage = assertDefined(globalThis.gc, 'gc() of `node --expose-gc`')
@@ -112,7 +74,6 @@ function createTokenClaims(nodes: number, tokens: number): TokenAssignment[] {
   }))
 }
 
-const texts = Array.from({ length: KEYS }, (_, i) => `user:${(i * 2654435761) % 4294967296}:${i}`)
 const longTexts = texts.map((text) => text.padEnd(75, '/profile'))
 const cyrillicTexts = texts.map((text) => text.replace('user', 'пользователь'))
 
@@ -170,7 +131,7 @@ function benchPeers(nodes: number): Subject[] {
 }
 
 function measureAgreement(one: Lookup, other: Lookup): number {
-  return texts.filter((key) => one(key) === other(key)).length / KEYS
+  return texts.filter((key) => one(key) === other(key)).length / texts.length
 }
 
 function printRecords(subjects: readonly Subject[]): void {

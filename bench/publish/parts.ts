@@ -48,6 +48,10 @@ export const PARTS = {
   },
   growth: (run) => runScript(run, 'growth'),
   ring: (run) => runBundled(run, 'ring'),
+  async 'member-ring'(run) {
+    await runBundled(run, 'member-ring')
+    await runScript(run, 'member-start')
+  },
   balance: (run) => runScript(run, 'balance'),
   noise: (run) => runScript(run, 'simulated', 'noise'),
   'heavy-loss': (run) => runScript(run, 'simulated', 'heavy-loss'),

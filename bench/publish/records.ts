@@ -51,6 +51,8 @@ export const JOIN_CASES = [
   { limitMib: 128, requestsPerSecond: 20 },
 ] as const
 
+const comparison = v.object({ own: v.number(), other: v.number() })
+
 const pauses = v.object({ seconds: v.number(), downs: v.number() })
 
 export const RECORDS = {
@@ -159,6 +161,21 @@ export const RECORDS = {
     shardMs: numbers,
     requests: v.number(),
     failedRequests: v.number(),
+  }),
+  'member-ring': v.object({
+    /** Lookups per second, beside those of the plain ring. */
+    owner: comparison,
+    owners: comparison,
+    /** Beside `consistent-hash`. */
+    joinMs: comparison,
+    learnAtOnceMs: v.number(),
+    learnSinglyMs: v.number(),
+  }),
+  'member-start': v.object({
+    hasRingCode: v.boolean(),
+    cpuMs: numbers,
+    residentMib: numbers,
+    heapKib: numbers,
   }),
   ring: v.object({
     ...subject,

@@ -20,6 +20,7 @@ const SEPARATE_PARTS: readonly string[] = [
   'noise',
   'heavy-loss',
   'ring',
+  'member-ring',
   'validation-tuning',
 ] satisfies PartName[]
 

@@ -18,6 +18,7 @@ import {
 import { fullRing } from './full-ring-table.ts'
 import { growth } from './growth-table.ts'
 import { joinBesideClients } from './join-table.ts'
+import { memberRing } from './member-ring-table.ts'
 import type { PartName } from './parts.ts'
 import type { RecordOf } from './records.ts'
 import type { Results, SavedPart } from './results.ts'
@@ -59,6 +60,7 @@ export const TABLES: Readonly<Record<string, (results: Results) => Table>> = {
   'validation-tuning': tuning,
   balance,
   ring,
+  'member-ring': memberRing,
 }
 
 function headlines(results: Results): Table {
