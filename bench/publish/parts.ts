@@ -1,5 +1,6 @@
 /** The published benchmarks. Each part has one file of results, and measures both sides of its comparison. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { namedScenarios } from '../../simulations/scenarios/built-in/catalogue.ts'
 import { bundleScript } from '../bundle.ts'
 import type { PartRun } from './part-run.ts'
 
@@ -58,6 +59,8 @@ export const PARTS = {
   async 'simulator-cost'(run) {
     for (const args of SIMULATIONS) await runScript(run, 'simulator-cost', ...args)
   },
+  'scenario-cost': (run) => measureScenarios(run, 100),
+  'scenario-cost-large': (run) => measureScenarios(run, 1000),
   validation: (run) => runScript(run, 'validation'),
   'validation-tuning': (run) => runScript(run, 'tuning'),
   operations: (run) => runPython(run, 'operations', '20', '--encrypted'),
@@ -81,6 +84,12 @@ async function measureClusterSizes(run: PartRun): Promise<void> {
       await runScript(run, 'size', ...args)
     }),
   )
+}
+
+async function measureScenarios(run: PartRun, nodes: number): Promise<void> {
+  // `small` has at most three nodes.
+  for (const { name } of namedScenarios)
+    if (name !== 'small') await runScript(run, 'simulator-cost', 'murmur', name, String(nodes))
 }
 
 function runPython(run: PartRun, name: string, ...args: readonly string[]): Promise<void> {

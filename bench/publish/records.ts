@@ -26,6 +26,9 @@ const detector = v.object({
 
 export const PHI_THRESHOLDS = [8, 12] as const
 
+/** A simulation that has used more CPU time than this was ended. */
+export const MAX_SIMULATION_SECONDS = 600
+
 /** In that many `rounds` with a fan-out of 3, a node sends an update at least to the agent's send limit. */
 export const HEAVY_LOSS_CASES = [
   { nodes: 32, runs: 1000, rounds: 3 },

@@ -21,6 +21,8 @@ const SEPARATE_PARTS: readonly string[] = [
   'heavy-loss',
   'ring',
   'member-ring',
+  'scenario-cost',
+  'scenario-cost-large',
   'validation-tuning',
 ] satisfies PartName[]
 

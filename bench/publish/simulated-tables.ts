@@ -1,6 +1,11 @@
-/** The tables of `bench/simulated.ts`. */
-import { formatCount, formatNumber, type Table } from './cells.ts'
-import { HEAVY_LOSS_CASES, HEAVY_LOSS_PROTOCOLS, type RecordOf } from './records.ts'
+/** The tables of `bench/simulated.ts`, and the costs of the built-in scenarios. */
+import { formatCount, formatNumber, NOT_MEASURED, type Table } from './cells.ts'
+import {
+  HEAVY_LOSS_CASES,
+  HEAVY_LOSS_PROTOCOLS,
+  MAX_SIMULATION_SECONDS,
+  type RecordOf,
+} from './records.ts'
 import type { Results } from './results.ts'
 
 const NOISE_TITLES: Readonly<Record<string, string>> = {
@@ -43,4 +48,23 @@ export function heavyLoss(results: Results): Table {
     ),
   )
   return [['Protocol', 'Nodes', 'Median', '99th percentile', 'Unfinished runs'], ...rows]
+}
+
+export function scenarioCost(results: Results): Table {
+  const format = (run: RecordOf<'simulator-cost'> | undefined): string => {
+    if (run === undefined) return NOT_MEASURED
+    if (run.cpuSeconds > MAX_SIMULATION_SECONDS) return `over ${MAX_SIMULATION_SECONDS} s`
+    return `${formatNumber(run.cpuSeconds, ' s')}, ${formatNumber(run.residentMib, ' MiB')}`
+  }
+  const commit = results.findOtherCommit('scenario-cost-large')
+  return [
+    ['Scenario', '100 nodes', `1,000 nodes${commit === undefined ? '' : ` (commit ${commit})`}`],
+    ...results
+      .list('scenario-cost', 'simulator-cost')
+      .map((run) => [
+        `\`${run.scenario}\``,
+        format(run),
+        format(results.find('scenario-cost-large', 'simulator-cost', { scenario: run.scenario })),
+      ]),
+  ]
 }

@@ -22,7 +22,7 @@ import { memberRing } from './member-ring-table.ts'
 import type { PartName } from './parts.ts'
 import type { RecordOf } from './records.ts'
 import type { Results, SavedPart } from './results.ts'
-import { heavyLoss, noise } from './simulated-tables.ts'
+import { heavyLoss, noise, scenarioCost } from './simulated-tables.ts'
 import { tuning } from './tuning-table.ts'
 
 /** Deliberate waits, from Cassandra's source. bench/README.md explains each. */
@@ -56,6 +56,7 @@ export const TABLES: Readonly<Record<string, (results: Results) => Table>> = {
   noise,
   'heavy-loss': heavyLoss,
   'simulator-cost': simulatorCost,
+  'scenario-cost': scenarioCost,
   validation,
   'validation-tuning': tuning,
   balance,
