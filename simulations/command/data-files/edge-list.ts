@@ -49,11 +49,7 @@ const FULL_WIDTH = /[\uff01-\uff5e]/g
 /** @throws {TypeError} if the text is no list of edges, or is ambiguous */
 export function parseEdgeList(text: string, format: EdgeFormat, isNode: IsNode): EdgeList {
   refuseOtherFormats(text)
-  const { separator, header, first, columns, dictionaries, titledRows } = chooseReading(
-    text,
-    format,
-    isNode,
-  )
+  const { separator, header, first, columns, dictionaries } = chooseReading(text, format, isNode)
   // Only a refusal needs a line, so none is kept.
   const refuseRow = (row: number, why: string): TypeError => {
     const [{ line } = first] = readRows(text, separator, header).drop(row)
@@ -72,18 +68,15 @@ export function parseEdgeList(text: string, format: EdgeFormat, isNode: IsNode):
     const ends = [at(columns[0].cells, row), at(columns[1].cells, row)] as const
     const known = indexes.size
     const edge = [indexOf(ends[0], row), indexOf(ends[1], row)] as const
-    if (indexes.size === known || ends.some(isNode)) return edge
-    if (row > 0 && indexes.size === known + 2 && titledRows.has(row))
-      throw refuseRow(row, 'a header must be the first line. Begin other text with #')
     // networkx writes its dictionary only after an edge.
-    if (dictionary === undefined) doubtful.push(row)
+    if (indexes.size > known && !ends.some(isNode) && dictionary === undefined) doubtful.push(row)
     return edge
   })
   const ids = [...indexes.keys()]
   if (header === undefined && mayBeHeader(first, ids, edges, isNode))
     throw refuseRow(
       0,
-      'this may be a header or an edge. Begin a header with #, or put the titles source and target above an edge',
+      'this may be an edge, or else titles or counts. Begin those with #, or put the titles source and target above an edge',
     )
   const stray = findStray(columns, doubtful)
   if (stray !== undefined)
@@ -116,15 +109,20 @@ function refuseOtherFormats(text: string): void {
   )
 }
 
-/** Whether the first edge joins two words that no other edge has, and that are like no other name. */
+/**
+ * Whether the first line counts the nodes and edges below it, or joins two words that no other edge
+ * has, and that are like no other name.
+ */
 function mayBeHeader(
   { cells, dictionary }: EdgeRow,
   ids: readonly string[],
   edges: readonly Edge[],
   isNode: IsNode,
 ): boolean {
-  if (dictionary !== undefined || cells.some((cell) => NUMBER.test(cell) || isNode(cell)))
-    return false
+  if (dictionary !== undefined) return false
+  if (cells.length === 2 && cells[1] === String(edges.length - 1) && edges.length > 2)
+    return Number(cells[0]) >= new Set(edges.slice(1).flat()).size
+  if (cells.some((cell) => NUMBER.test(cell) || isNode(cell))) return false
   const patterns = ids.slice(0, 2).map(toPattern)
   return (
     edges.length > 1 &&

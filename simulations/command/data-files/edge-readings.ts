@@ -3,8 +3,9 @@
  * may say so. Otherwise exactly one reading must be plausible.
  */
 import { at } from '../../../src/base/assert.ts'
+import { MAX_LIGHT_NODES } from '../../scenarios/built-in/named.ts'
 import { ACCEPTED_FORM, findHeader, findTitledColumns, isId, readRows } from './edge-rows.ts'
-import type { Column, EdgeRow, IsNode } from './edge-rows.ts'
+import { TIME_TITLE, type Column, type EdgeRow, type IsNode } from './edge-rows.ts'
 import { NUMBER, refuseLine, SEPARATORS, shorten, type Separator } from './lines.ts'
 
 /** What a scenario says about its file. */
@@ -24,8 +25,6 @@ interface Reading {
   readonly columns: Pair
   /** One for each edge. */
   readonly dictionaries: readonly (string | undefined)[]
-  /** The edges that look like a header. */
-  readonly titledRows: ReadonlySet<number>
   /** Why the reading is refused even if it has no rival. */
   readonly doubt: TypeError | undefined
 }
@@ -41,6 +40,8 @@ interface Table {
 
 /** Later columns hold nodes only if their titles or the scenario say so. */
 const MAX_COMPARED_COLUMNS = 6
+const TIME = /^\d|\d:\d|\d{4}/
+const TOO_MANY_NODES = `it passes the limit of ${MAX_LIGHT_NODES} nodes. If other columns hold the nodes, give the scenario's graph its separator and columns`
 
 /** @throws {TypeError} unless exactly one reading is plausible */
 export function chooseReading(text: string, format: EdgeFormat, isNode: IsNode): Reading {
@@ -111,16 +112,19 @@ function surveyTable(
   const top = header ?? first
   const empty = { readings: [], isLinked: false }
   if (top === undefined || first === undefined) return { ...empty, rowCount: 1, misfit: undefined }
-  const named = findNamedColumns(text, top, header !== undefined, format)
+  const heads = header?.cells ?? readCommentedTitles(text, top)
+  const named = format.columns ? findGivenColumns(top, format.columns) : findTitledColumns(heads)
   // Of the separators that do not fit, the one that reads most lines explains the refusal best.
   let rowCount = top.cells.length < 2 ? -1 : 0
   if (named instanceof TypeError) return { ...empty, rowCount, misfit: named }
-  const candidates = (named ?? listCandidates(top, header)).map((index) => ({
-    index,
-    cells: new Array<string>(),
-  }))
+  const mayBeTime = (i: number) =>
+    TIME_TITLE.test(heads[i] ?? '') && TIME.test(first.cells[i] ?? '')
+  const rivals =
+    !named || (!format.columns && named.every(mayBeTime)) ? listCandidates(top, header) : []
+  const indexes = [...new Set([...(named ?? []), ...rivals])]
+  const candidates = indexes.map((index) => ({ index, cells: new Array<string>() }))
+  const nodes = new Set<string | undefined>()
   const dictionaries: (string | undefined)[] = []
-  const titledRows = new Set<number>()
   const mayHaveWords = separator !== 'whitespace' || named !== undefined || header !== undefined
   let misfit: TypeError | undefined
   let doubt: TypeError | undefined
@@ -129,49 +133,38 @@ function surveyTable(
     if (misfit !== undefined) break
     if (!mayHaveWords) doubt ??= refuseWords(row)
     rowCount++
-    if (isLateHeader(row)) titledRows.add(dictionaries.length)
     dictionaries.push(row.dictionary)
     for (const { index, cells } of candidates) cells.push(row.cells[index] ?? '')
+    const known = nodes.size
+    for (const { cells } of candidates.slice(0, 2)) nodes.add(cells.at(-1))
+    // The first pair is always plausible, so no later line can save the file.
+    if (nodes.size > MAX_LIGHT_NODES) throw refuseLine(row.line, TOO_MANY_NODES)
+    if (known > 0 && nodes.size === known + 2) doubt ??= refuseLateHeader(row, isNode)
   }
-  if (
-    misfit === undefined &&
-    !named &&
-    isAdjacencyMatrix(readRows(text, separator, header), top, rowCount)
-  )
+  if (!misfit && !named && isAdjacencyMatrix(readRows(text, separator, header), top, rowCount))
     misfit = refuseLine(top.line, `the file looks like an adjacency matrix. ${ACCEPTED_FORM}`)
-  const pairs = listPlausiblePairs(
-    candidates.map((each) => ({ ...each, distinct: new Set(each.cells) })),
-  )
+  const all = candidates.map((each) => ({ ...each, distinct: new Set(each.cells) }))
+  const pairs = named
+    ? [...listPlausiblePairs(all.slice(0, 2)), ...listPlausiblePairs(all.slice(2), false)]
+    : listPlausiblePairs(all)
   const isAdjacent = ([one, other]: Pair) => named !== undefined || other.index === one.index + 1
+  const shared = { separator, header, first, dictionaries, doubt }
   return {
-    readings: pairs.map((columns) => ({
-      separator,
-      header,
-      first,
-      columns,
-      dictionaries,
-      titledRows,
-      doubt,
-    })),
+    readings: pairs.map((columns) => ({ ...shared, columns })),
     isLinked: pairs.some((pair) => isAdjacent(pair) && shareCell(...pair)),
     rowCount,
     misfit,
   }
 }
 
-/** Returns the columns that the scenario names, or the header, or a comment above the edges as SNAP's. */
-function findNamedColumns(
-  text: string,
-  { line, cells }: EdgeRow,
-  isHeader: boolean,
-  { columns }: EdgeFormat,
-): readonly number[] | TypeError | undefined {
-  if (columns === undefined) {
-    if (isHeader) return findTitledColumns(cells)
-    const above = text.split('\n', line.number - 1).at(-1) ?? ''
-    const words = above.match(/[^#%\s,;|]+/g) ?? []
-    return words.length === cells.length ? findTitledColumns(words) : undefined
-  }
+/** SNAP has its titles in a comment above the edges. */
+function readCommentedTitles(text: string, { line, cells }: EdgeRow): string[] {
+  const above = text.split('\n', line.number - 1).at(-1)
+  const words = above?.match(/[^#%\s,;|]+/g)
+  return words?.length === cells.length ? words : []
+}
+
+function findGivenColumns({ line, cells }: EdgeRow, columns: readonly (string | number)[]) {
   const [one = -1, other = -1] = columns.map((column) =>
     typeof column === 'string' ? cells.indexOf(column) : column <= cells.length ? column - 1 : -1,
   )
@@ -188,13 +181,13 @@ function listCandidates({ cells }: EdgeRow, header: EdgeRow | undefined): number
 }
 
 /**
- * The first two columns are always plausible. So are two others of one kind, unless only the first
- * two have a word in common. Fractions and negative numbers are amounts.
+ * The first two columns of a file are always plausible. So are two others of one kind, unless only
+ * the first two have a word in common. Fractions and negative numbers are amounts.
  */
-function listPlausiblePairs(columns: readonly Column[]): Pair[] {
+function listPlausiblePairs(columns: readonly Column[], areFirst = true): Pair[] {
   const [first, second] = columns
   if (first === undefined || second === undefined) return []
-  if (columns.length === 2) return [[first, second]]
+  if (columns.length === 2 && areFirst) return [[first, second]]
   const kinds = columns.map(({ distinct }) => classify(distinct))
   const joinsWords = kinds[0] === 'words' && shareCell(first, second)
   return columns.flatMap((one, i) =>
@@ -202,7 +195,8 @@ function listPlausiblePairs(columns: readonly Column[]): Pair[] {
       if (j <= i) return []
       const isAlike = kinds[i] === kinds[j] && kinds[i] !== 'amounts'
       const isPlausible =
-        j === 1 || (isAlike && (shareCell(one, other) || (j === i + 1 && !joinsWords)))
+        (j === 1 && areFirst) ||
+        (isAlike && (shareCell(one, other) || (j === i + 1 && !joinsWords)))
       return isPlausible ? [[one, other] as const] : []
     }),
   )
@@ -223,8 +217,10 @@ function classify(cells: ReadonlySet<string>): 'words' | 'amounts' | 'integers' 
 }
 
 /** Only titles that no one gives to nodes count here, unlike `u` or `node1`. */
-function isLateHeader({ cells }: EdgeRow): boolean {
-  return cells.some((cell) => /^(?:source|src|from)/i.test(cell)) && !!findTitledColumns(cells)
+function refuseLateHeader({ line, cells }: EdgeRow, isNode: IsNode): TypeError | undefined {
+  const isTitled = cells.some((cell) => /^(?:source|src|from)/i.test(cell))
+  if (!isTitled || !findTitledColumns(cells) || cells.some(isNode)) return undefined
+  return refuseLine(line, 'a header must be the first line. Begin other text with #')
 }
 
 /** Words after the nodes may as well be the rest of their names. */
@@ -238,18 +234,15 @@ function refuseWords({ line, cells, dictionary }: EdgeRow): TypeError | undefine
 }
 
 /** Further cells may be further neighbours, which must not pass for weights. */
-function refuseCellCount(
-  { line, cells }: EdgeRow,
-  top: EdgeRow,
-  hasHeader: boolean,
-): TypeError | undefined {
+function refuseCellCount(row: EdgeRow, top: EdgeRow, hasHeader: boolean): TypeError | undefined {
+  const { line, cells, width } = row
   if (cells.length < 2)
     return refuseLine(
       line,
       `expected two nodes, separated as in the other lines. Begin a title with #. ${ACCEPTED_FORM}`,
     )
-  if (hasHeader ? cells.length <= top.cells.length : cells.length === top.cells.length)
-    return undefined
+  const isEqual = cells.length === top.cells.length || width === top.width
+  if (hasHeader ? cells.length <= top.cells.length : isEqual) return undefined
   return refuseLine(
     line,
     `it has ${cells.length} cells, but line ${top.line.number} has ${top.cells.length}. ${ACCEPTED_FORM}`,

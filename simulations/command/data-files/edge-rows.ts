@@ -5,6 +5,8 @@ export interface EdgeRow {
   readonly line: Line
   /** Without empty ones at the end. None if a quote is not closed. */
   readonly cells: readonly string[]
+  /** The number of cells, with those. */
+  readonly width: number
   /** What networkx writes after the nodes, such as `{'weight': 2}`. */
   readonly dictionary?: string | undefined
 }
@@ -27,6 +29,8 @@ const SOURCE_TITLE =
   /^(?:(?:source|src|from|start|sender)(?:node)?(?:id)?|(?:node|id|vertex)[1a]|u)$/
 const TARGET_TITLE =
   /^(?:(?:target|dst|dest|destination|to|end|receiver|recipient)(?:node)?(?:id)?|(?:node|id|vertex)[2b]|v)$/
+/** These may as well stand above two times. */
+export const TIME_TITLE = /^(?:start|end|from|to)$/i
 
 /** Two numbers; the dashes of a rule or of a missing value; half of `(1, 2)`; or a quote or separator left over. */
 const NO_ID = /^[\d.]+[\s,;|][\d.\s,;|]*$|^-+$|^[([][^)\]]*$|^[",;|]|[,;|]$/
@@ -57,7 +61,8 @@ function splitRow(line: Line, separator: Separator): EdgeRow {
   if (comment > text.lastIndexOf('"')) text = text.slice(0, comment)
   if (text.startsWith('(')) text = text.replaceAll(TUPLE, '"$&"')
   const cells = splitCells(text, separator) ?? []
-  return { line, cells: cells.slice(0, cells.findLastIndex(Boolean) + 1), dictionary }
+  const filled = cells.slice(0, cells.findLastIndex(Boolean) + 1)
+  return { line, cells: filled, width: cells.length, dictionary }
 }
 
 /** @param titles those that the scenario gives for the columns of nodes */
@@ -73,7 +78,7 @@ export function findHeader(
   const { line, cells } = first
   // R's `write.table` gives its quoted row numbers no cell in the header.
   const lacksCell = second?.cells.length === cells.length + 1 && /^"\d+"/.test(second.line.text)
-  if (lacksCell && /^"\D/.test(line.text)) return { line, cells: ['', ...cells] }
+  if (lacksCell && /^"\D/.test(line.text)) return { ...first, cells: ['', ...cells] }
   // pandas and `write.csv` give them an empty one. pandas numbers the columns that have no titles.
   const isAboveIndex =
     /^\d+$/.test(second?.cells[0] ?? '') &&
@@ -112,7 +117,9 @@ export function toPattern(id = ''): string {
 
 export function findTitledColumns(cells: readonly string[]): [number, number] | undefined {
   const titles = cells.map((cell) => cell.toLowerCase().replaceAll(/[\s_.-]/g, ''))
-  const source = titles.findIndex((title) => SOURCE_TITLE.test(title))
-  const target = titles.findIndex((title) => TARGET_TITLE.test(title))
+  const [source = -1, target = -1] = [SOURCE_TITLE, TARGET_TITLE].map((pattern) => {
+    const found = [...titles.keys()].filter((i) => pattern.test(titles[i] ?? ''))
+    return found.find((i) => !TIME_TITLE.test(titles[i] ?? '')) ?? found[0]
+  })
   return source < 0 || target < 0 ? undefined : [source, target]
 }

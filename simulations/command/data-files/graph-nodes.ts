@@ -4,7 +4,6 @@ import { compareNatural } from '../../../src/base/text/natural-order.ts'
 import { formatCount } from '../../../src/base/text/quantity.ts'
 import { Graph, type Edge } from '../../engine/graph.ts'
 import { nodeName } from '../../scenarios/built-in/cluster.ts'
-import { MAX_LIGHT_NODES } from '../../scenarios/built-in/named.ts'
 import { parseEdgeList, type EdgeList } from './edge-list.ts'
 import type { EdgeFormat } from './edge-readings.ts'
 import { describeRenaming, toDistinctNames, toName } from './lines.ts'
@@ -46,22 +45,16 @@ export function parseGraph(
   const graph = new Graph({ kind: 'edges', edges: written }, names.length, 0)
   const edges = graph.listEdges()
   const dropped = written.length - edges.length
+  const firstEnds = at(list.edges, 0).map((end) => at(list.ids, end))
+  const idNames = positions.map((position) => at(names, position))
   const notes = [
     `${formatCount(names.length, 'node')}, ${formatCount(edges.length, 'edge')} and ${describeComponents(graph)}.`,
     ...(dropped > 0
       ? [`Loops and repeated edges, on ${formatCount(dropped, 'line')}, add nothing.`]
       : []),
-    `The nodes are in the columns ${list.columns.join(' and ')}, and the first edge joins ${at(
-      list.edges,
-      0,
-    )
-      .map((end) => at(list.ids, end))
-      .join(' and ')}.`,
+    `The nodes are in the columns ${list.columns.join(' and ')}, and the first edge joins ${firstEnds.join(' and ')}.`,
     ...(list.hasAttributes ? ['Weights and other attributes are ignored.'] : []),
-    ...describeRenaming(
-      list.ids,
-      positions.map((position) => at(names, position)),
-    ),
+    ...describeRenaming(list.ids, idNames),
   ]
   const labels = [...names]
   for (const [i, id] of list.ids.entries()) labels[at(positions, i)] = id
@@ -111,8 +104,6 @@ function assignToCounted({ ids }: EdgeList, counted: readonly string[]): Assignm
         'Omit nodes, or its count, to take those of the file. If further nodes have no edges, ' +
         'list all nodes by name instead, so that the coverage counts them too',
     )
-  if (ids.length > MAX_LIGHT_NODES)
-    throw new TypeError(`it has ${ids.length} nodes, but the limit is ${MAX_LIGHT_NODES}`)
   // The order of the lines must not decide the first node, the racks or the sites.
   const isNumeric = ids.every((id) => /^[1-9]\d{0,14}$|^0$/.test(id))
   const sorted = ids.toSorted(isNumeric ? (a, b) => Number(a) - Number(b) : compareNatural)

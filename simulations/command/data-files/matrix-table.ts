@@ -20,6 +20,10 @@ export interface MatrixTable {
 /** What data sets write for a time that was not measured. */
 export const NOT_MEASURED = /^(?:-|#?N\/?A|NaN)$/i
 
+/** The rule below the head of a Markdown table; and that with the outer bars and the emphasis. */
+const MARKDOWN_RULE = /\| ?:?--+:? ?\|/
+const MARKDOWN = /^[|: -]*-[|: -]*$|^ *\||\|$|\*+/gm
+
 const ACCEPTED_FORM =
   'Write one line for each site, with one time for each site. Names go into the first line and ' +
   'the first column, as in ",a,b" above "a,0,5" and "b,5,0"'
@@ -30,7 +34,7 @@ function isTime(cell: string): boolean {
 
 /** @throws {TypeError} if the text is no square table, or is ambiguous */
 export function parseMatrixTable(text: string, separator?: Separator): MatrixTable {
-  const lines = [...readLines(text)]
+  const lines = [...readLines(MARKDOWN_RULE.test(text) ? text.replaceAll(MARKDOWN, '') : text)]
   const rows = splitRows(lines, separator ?? findSeparator(lines))
   const [head, ...body] = rows
   if (head === undefined) throw new TypeError(`it has no times. ${ACCEPTED_FORM}`)
@@ -50,7 +54,7 @@ export function parseMatrixTable(text: string, separator?: Separator): MatrixTab
   if (width === rows.length) {
     refuseAmbiguousNames(rows)
     const hasNames = hasWords || head.cells[0] === ''
-    if (hasNames) return matchRows(dropFirstCell(head), body)
+    if (hasNames) return matchRows(dropFirstCell(head), body, head.cells[0] === '')
     if (body.length > 0 && lacksDiagonal(rows))
       throw refuseLine(head.line, `this half of a table may lack its first site. ${ACCEPTED_FORM}`)
     return { labels: undefined, rows }
@@ -128,8 +132,12 @@ function checkLabels({ line, cells }: MatrixRow): readonly string[] {
 }
 
 /** Finds the row of each column by the name in its first cell. */
-function matchRows(head: MatrixRow, body: readonly MatrixRow[]): MatrixTable {
+function matchRows(head: MatrixRow, body: readonly MatrixRow[], hasIndex = true): MatrixTable {
   const labels = checkLabels(head)
+  const firsts = body.map(({ cells }) => at(cells, 0))
+  // pandas and R number the lines, which are then in the order of the columns.
+  if (hasIndex && isNumbering(firsts) && !labels.some(isTime))
+    return { labels, rows: body.map(dropFirstCell) }
   const names = labels.map(toName)
   const rows: MatrixRow[] = []
   for (const row of body) {
@@ -137,7 +145,7 @@ function matchRows(head: MatrixRow, body: readonly MatrixRow[]): MatrixTable {
     const index = labels.includes(label) ? labels.indexOf(label) : names.indexOf(toName(label))
     const isUnique = labels.includes(label) || index === names.lastIndexOf(toName(label))
     if (index < 0 || !isUnique || rows[index] !== undefined) {
-      const begun = new Set(body.map(({ cells }) => toName(at(cells, 0))))
+      const begun = new Set(firsts.map(toName))
       const lacking = labels.filter((each) => !begun.has(toName(each)))
       throw refuseLine(
         row.line,

@@ -163,6 +163,8 @@ describe('a matrix', () => {
     [',7,3,9\n7,0,140.5,150\n3,0,0,5\n9,0,0,0', '7 3 9'],
     ['a,b,c\n' + NAMELESS, 'a b c'],
     ['0,1,2\n' + NAMELESS, '0 1 2'],
+    [',a,b,c\n0,0,140.5,150\n1,140.5,0,5\n2,150,5,0', 'a b c'],
+    [',V1,V2,V3\n1,0,140.5,150\n2,140.5,0,5\n3,150,5,0', 'V1 V2 V3'],
     [PLAIN.slice(1), 'a b c'],
     [PLAIN.replace(/.*\n/, ''), 'a b c'],
     [PLAIN.replaceAll('a', '東京').replaceAll('b', '大阪'), 'site1 site2 c'],
@@ -180,6 +182,14 @@ describe('a matrix', () => {
       const matrix = parseLatencyMatrix(variant)
       expect([variant, matrix.sites.join(' '), matrix.delays]).toEqual([variant, sites, DELAYS])
     }
+  })
+
+  test.each([
+    '| ms | a | b | c |\n|---|---|---|---|\n| a | 0 | 140.5 | 150 |\n| b | 140.5 | 0 | 5 |\n| c | 150 | 5 | 0 |\n',
+    '|  | a | b | c |\n| :-- | --: | --: | --: |\n| **a** | - | 140.5 | 150 |\n| **b** | | - | 5 |\n| **c** | | | - |',
+    'ms | a | b | c\n--- | --- | --- | ---\na | 0 | 140.5 | 150\nb | 140.5 | 0 | 5\nc | 150 | 5 | 0',
+  ])('is read from the Markdown table %j', (text) => {
+    expect(parseLatencyMatrix(text)).toMatchObject({ sites: ['a', 'b', 'c'], delays: DELAYS })
   })
 
   test.each([
@@ -221,6 +231,8 @@ describe('a matrix', () => {
     ['0,1,2\n1,0,7\n2,7,0', 1],
     ['0,140,150\n140,0,5', 1],
     [',a,b\na,0,1', 1],
+    ['a,b,c\n0,1,30\n1,0,20', 2],
+    [',a,b\n1,0,1\n0,1,0', 2],
     [',a,a\na,0,1\na,1,0', 1],
     [',a,b\na,0,1\na,1,0', 3],
     [',a,b\na,0\nb,1,0', 2],

@@ -112,6 +112,48 @@ test('so is a file with only spaces between its cells, whose names may hold anot
   expect(expectReadOrRefused(true)).toBeLessThan(600)
 })
 
+test.each([
+  ['i,j,start,end', 0],
+  ['user1,user2,from,to', 0],
+  ['start,end,i,j', 2],
+  ['start,end,source,target', 2],
+  ['from,to,sender,receiver', 2],
+])('under the titles %s, times never become the nodes', (head, first) => {
+  const times = [
+    (row: number) => String(1000 + 20 * row),
+    (row: number) => `2020-01-${10 + row}`,
+    (row: number) => `Mon ${row}:30`,
+  ]
+  for (const [seed, name] of SIMPLE_NAMES.entries())
+    for (const time of times) {
+      const edges = drawEdges(Random.from(seed), name)
+      const rows = edges.map((ends, row) => [time(row), time(row + 2)].toSpliced(first, 0, ...ends))
+      const text = [head, ...rows].join('\n')
+      const expected = describeEdges(edges)
+      expect(read(text, { columns: [first + 1, first + 2] })).toEqual(expected)
+      if (/source|sender/.test(head)) expect(read(text)).toEqual(expected)
+      else expect(() => read(text)).toThrow(`columns: [${first + 1}, ${first + 2}]`)
+    }
+})
+
+test('a first line that counts the nodes and edges is refused, and no other', () => {
+  for (let seed = 0; seed < 60; seed++) {
+    const edges = drawEdges(Random.from(seed), (i) => String(i + (seed % 2))).slice(
+      0,
+      9 + (seed % 4),
+    )
+    const lines = edges.map((ends) => ends.join(' ')).join('\n')
+    const counts = `${10 + 3 * (seed % 4)} ${edges.length}`
+    expect(() => read(`${counts}\n${lines}`)).toThrow(/^line 1 /)
+    for (const head of ['', `# ${counts}\n`])
+      expect(read(head + lines)).toEqual(describeEdges(edges))
+    expect(read(`source target\n${counts}\n${lines}`)).toContain(
+      counts.split(' ').sort().join(' ~ '),
+    )
+  }
+  expect(read('0 3\n3 1\n1 2\n2 4')).toHaveLength(4)
+})
+
 const csv = (cell: string): string => (cell.includes(',') ? `"${cell}"` : cell)
 const r = (cell: string): string => (/^\d+$/.test(cell) ? cell : `"${cell}"`)
 const ALL_NAMES = [...SIMPLE_NAMES, ...OTHER_NAMES]
@@ -133,6 +175,28 @@ test.each<[string, typeof ALL_NAMES, string, (a: string, b: string, row: number)
   ['to_csv with weights', ALL_NAMES, ',a,b,weight\n', (a, b, i) => `${i},${csv(a)},${csv(b)},${i}`],
   ['write.csv', ALL_NAMES, '"","V1","V2"\n', (a, b, i) => `"${i + 1}",${r(a)},${r(b)}`],
   ['write.table', ALL_NAMES, '"V1" "V2"\n', (a, b, i) => `"${i + 1}" ${r(a)} ${r(b)}`],
+  ['igraph', ALL_NAMES, 'from,to\n', (a, b) => `${csv(a)},${csv(b)}`],
+  ['igraph with a time', SIMPLE_NAMES, 'from,to,time\n', (a, b, i) => `${a},${b},${i}`],
+  ['tidygraph', SIMPLE_NAMES, 'id,from,to,length\n', (a, b, i) => `${i},${a},${b},${i}.5`],
+  ['a road map', [word], 'start,end,lanes,speed\n', (a, b, i) => `${a},${b},${i},${50 + i}`],
+  [
+    'a table that lacks a weight',
+    ALL_NAMES,
+    '',
+    (a, b, i) => `${csv(a)},${csv(b)},${i === 3 ? '' : 0.5}`,
+  ],
+  [
+    'a table that lacks its first weight',
+    SIMPLE_NAMES,
+    '',
+    (a, b, i) => `${a},${b},${i === 0 ? '' : 0.5}`,
+  ],
+  [
+    'a table with some trailing commas',
+    SIMPLE_NAMES,
+    '',
+    (a, b, i) => `${a},${b}${i % 2 ? ',' : ''}`,
+  ],
   ['CAIDA', [String], '# source: topology\n', (a, b, i) => `${a}|${b}|${-(i % 2)}`],
   ['a spreadsheet', OTHER_NAMES.slice(0, 5), '', (a, b) => `${a}\t${b}`],
   ['an editor that aligns with tabs', SIMPLE_NAMES, '', (a, b) => `${a}\t\t${b}`],
