@@ -33,6 +33,7 @@ export const FIGURES = {
   'rumor-traffic': `${study('rumor')}:k=1,2,3,4,5 --seeds 1-8 --measure missed --against traffic`,
   cyclon: `${study('cyclon')} --seeds 1-3`,
   hyparview: `${study('hyparview')} --set steps.0.fault.nodes=10%,30%,50%,70%,90% --seeds 1-3 --measure factCoverage --x-scale linear`,
+  'free-riders': `${study('free-riders')} --set groups.rider=0%,20%,40%,60%,70%,80% --seeds 1-5 --measure factCoverage`,
   'trade-off':
     'loss --nodes 12 --loss 40 --span 30s --protocols murmur,no-liveness-connections:suspicionFactor=0.2,1.4,4,swim:suspicionMult=1,2,5,lifeguard:suspicionMult=1,5,cassandra:phi_convict_threshold=1,1.5,2,8 --measure detectionLastMs --against falseAlarms --seeds 1-10',
 }

@@ -246,7 +246,10 @@ function addCommonOptions(command: Command): Command {
       'the name of a curve of the figure; repeat it in the order of the legend',
       (text: string, before: readonly string[] | undefined) => [...(before ?? []), text],
     )
-    .option('--csv', 'print all time series as CSV; for a sweep, one row per run')
+    .option(
+      '--csv',
+      'print all time series as CSV; for a sweep, one row per run; with --show, every message',
+    )
     .option(
       '--data <FOLDER>',
       "save a sweep's results as CSV and JSON lines, and reuse the runs that are already there",

@@ -2,10 +2,10 @@
 import { formatList } from '../../src/base/text/format-list.ts'
 import { formatBytes, formatCount } from '../../src/base/text/quantity.ts'
 import { streamThroughput } from '../../src/cluster/stream-throughput.ts'
-import type { Scenario } from '../engine/scenario.ts'
+import { countPublications, type Scenario } from '../engine/scenario.ts'
 import type { RunMeasurements } from '../scenarios/measures/measured.ts'
 import type { Summary } from '../scenarios/measures/summary.ts'
-import { getMeasure } from '../scenarios/measures/declarations.ts'
+import { getMeasure, type Measure } from '../scenarios/measures/declarations.ts'
 import {
   formatMeasure,
   INAPPLICABLE,
@@ -21,6 +21,7 @@ import type { VariantResult } from './run-plan.ts'
 export interface Results {
   readonly ours: Summary
   readonly baseline?: Contender | undefined
+  readonly hasSeveralPublications?: boolean
 }
 
 interface Contender {
@@ -43,17 +44,19 @@ export function describeAnswer(
   const [ours, other] = variants
   if (ours === undefined) return []
   const baseline = other && { name: other.variant.name, summary: other.measured.summary }
-  const results: Results = { ours: ours.measured.summary, baseline }
+  const hasSeveralPublications = countPublications(scenario) > 1
+  const results: Results = { ours: ours.measured.summary, baseline, hasSeveralPublications }
   const contenders = variants.map(({ variant, measured: { summary } }, index) => ({
     name: index === 0 ? 'Murmuration' : variant.name,
     summary,
   }))
   return [
-    describeWinner(measures, contenders) ?? [],
+    describeWinner(measures, contenders, hasSeveralPublications) ?? [],
     describeConclusion(measures, results).split('\n'),
     ours.measured.summary['deadHostLastMs'] === undefined
       ? []
       : `Time until all knew of a dead host: ${formatResult(results.ours, 'deadHostLastMs')}${formatBaseline(results, 'deadHostLastMs')}.`,
+    describePublications(scenario),
     note ?? [],
     measures.includes('falseAlarms') ? describeRunBound(wholeRuns[0]?.measured.summary ?? {}) : [],
     describeDataLoss(ours.measured.summary) ?? [],
@@ -65,6 +68,18 @@ export function describeAnswer(
   ].flat()
 }
 
+/** Says what the measures of updates cover, if the scenario has several publications. */
+export function describePublications(scenario: Scenario): string[] {
+  return countPublications(scenario) > 1
+    ? ['The measures of updates cover all publications of a run together.']
+    : []
+}
+
+function getWording(key: string, hasSeveralPublications = false): Measure {
+  const measure = getMeasure(key)
+  return hasSeveralPublications ? { ...measure, ...measure.ofSeveral } : measure
+}
+
 /**
  * Returns a sentence that says which protocol did best in the scenario's first measure, and at what
  * cost; undefined if there is nothing to compare.
@@ -72,6 +87,7 @@ export function describeAnswer(
 export function describeWinner(
   measures: readonly string[],
   contenders: readonly Contender[],
+  hasSeveralPublications = false,
 ): string | undefined {
   const key = measures.find((each) => contenders[0]?.summary[each] !== undefined)
   if (key === undefined) return undefined
@@ -83,7 +99,7 @@ export function describeWinner(
   if (best === undefined || next === undefined) return undefined
   const close = ranked.filter(({ value }) => value <= MIN_CLEAR_RATIO * best.value)
   const closeNames = formatList(close.map(({ name }) => name))
-  const { mistakes, achievement } = getMeasure(key)
+  const { mistakes, achievement } = getWording(key, hasSeveralPublications)
   if (mistakes !== undefined) {
     const others = ranked.length > 2 ? 'the others' : next.name
     if (close.length === 1) return `In this run, ${best.name} had fewer ${mistakes} than ${others}.`
@@ -116,6 +132,11 @@ export function describeWinner(
 function describeCost(key: string, summary: Summary): string {
   const cite = (name: string, format: (value: string) => string): string[] =>
     typeof summary[name] === 'number' ? [format(formatMeasure(summary, name))] : []
+  const [ofWorkload] = cite(
+    'workloadBytesPerSecond',
+    (value) => `, with ${value} per node during the workload`,
+  )
+  if (ofWorkload !== undefined) return ofWorkload
   // A protocol that is silent for most of a run has a median of 0.
   const [traffic, statistic] =
     summary['steadyBytesPerSecond'] === 0
@@ -137,8 +158,8 @@ function describeCost(key: string, summary: Summary): string {
 }
 
 /**
- * Returns a line with the first of the measures that the run has, and one with the false alarms if
- * they are among the measures or there were any.
+ * Returns a line with the first of the measures that the run has, one with the cost of its workload,
+ * and one with the false alarms if they are among the measures or there were any.
  *
  * @param measures the scenario's main measures, the most important first
  */
@@ -149,12 +170,17 @@ export function describeConclusion(measures: readonly string[], results: Results
   )
   const citesAlarms =
     answer === undefined || measures.includes('falseAlarms') || (ours['falseAlarms'] ?? 0) > 0
-  const keys = new Set([...(answer ? [answer] : []), ...(citesAlarms ? ['falseAlarms'] : [])])
+  const cost = 'workloadBytesPerSecond' in ours ? ['workloadBytesPerSecond'] : []
+  const keys = new Set([
+    ...(answer ? [answer] : []),
+    ...cost,
+    ...(citesAlarms ? ['falseAlarms'] : []),
+  ])
   const phrases = [...keys].map((key) => {
     const phrase =
       ours[key] === null
         ? `Murmuration ${formatResult(ours, key)}`
-        : getMeasure(key).sentence?.(formatResult(ours, key))
+        : getWording(key, results.hasSeveralPublications).sentence?.(formatResult(ours, key))
     return `${phrase}${formatBaseline(results, key)}`
   })
   return phrases.map((phrase) => `${capitalize(phrase)}.`).join('\n')

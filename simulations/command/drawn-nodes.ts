@@ -41,12 +41,14 @@ function countDrawn(fault: WrittenFault, size: number): number {
  * stopped. With one seed, a larger share includes the nodes of a smaller one.
  *
  * @param steps with their racks and datacenters expanded
+ * @param reserved how many further nodes the steps may name, through groups that are not yet drawn
  * @returns the problems too, which are the same for every seed
  */
 export function drawNodes(
   steps: readonly WrittenStep[],
   nodes: readonly PlannedNode[],
   random: Random,
+  reserved = 0,
 ): { readonly steps: NamedStep[]; readonly problems: FileProblem[] } {
   const named = steps.map(({ at, fault }) => ({ at, fault: withDrawnNodes(fault, []) }))
   const draws = [...steps.entries()].filter(([, { fault }]) => !hasNames(fault))
@@ -55,6 +57,7 @@ export function drawNodes(
   const running = nodes.filter(({ startAt }) => startAt !== null)
   const pool = findUnreferencedNodes(running, named)
   random.shuffle(pool)
+  pool.splice(0, reserved)
   let stopped: string[] = []
   for (const [index, { at, fault }] of draws.sort(([, one], [, other]) => one.at - other.at)) {
     const count = countDrawn(fault, nodes.length)

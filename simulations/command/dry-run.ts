@@ -10,6 +10,7 @@ import {
 import { listGoneSeedWarnings } from '../scenarios/gone-seeds.ts'
 import { formatTable } from '../../src/cli/layout/table.ts'
 import { capitalize } from './conclusion.ts'
+import { describeGroups } from './conditions.ts'
 import {
   describeFault,
   describeGraph,
@@ -32,6 +33,7 @@ export interface SweepExtent {
 export function formatDryRun(plan: SimulationPlan, { combinations, seeds }: SweepExtent): string {
   const { scenario, variants, seed } = plan
   const { graph, links } = scenario
+  const groups = describeGroups(scenario)
   const runs = combinations * seeds * variants.length
   const [first = '', ...others] = variants.map(({ name }) => name)
   const otherNames =
@@ -50,6 +52,7 @@ export function formatDryRun(plan: SimulationPlan, { combinations, seeds }: Swee
       `with seed ${seed}${protocols}.${runCountText}`,
     `The nodes have ${describeSettings(scenario)}.`,
     ...(scenario.cores === undefined ? [] : [`They share ${formatCores(scenario.cores)}.`]),
+    ...(groups.length === 0 ? [] : [`The seed puts ${formatList(groups)}.`]),
     ...(graph === undefined ? [] : [`They form ${describeGraph(graph)}.`]),
     ...links.slice(0, MAX_PRINTED_STEPS).map((link) => `${capitalize(describeLink(link))}.`),
     ...(links.length > MAX_PRINTED_STEPS
@@ -59,7 +62,7 @@ export function formatDryRun(plan: SimulationPlan, { combinations, seeds }: Swee
     scenario.duration !== undefined
       ? 'It ends then, whether or not the nodes have converged.'
       : scenario.ring === undefined
-        ? `All nodes must have converged ${formatScenarioTime(scenario.recoveryPhase)} after the last fault.`
+        ? `All nodes must have converged ${formatScenarioTime(scenario.recoveryPhase)} after the last step.`
         : 'It continues until every node has the final ring.',
     ...(scenario.deadHost === true ? ['A second run has an outage in place of each crash.'] : []),
     ...(variants.some(({ implementation }) => implementation === undefined)

@@ -47,14 +47,15 @@ export function getParameterLabel(name: string): string {
 
 /** What an item of each list of a scenario file is called. */
 const ITEM_NAMES: Readonly<Record<string, string>> = {
-  steps: 'fault',
+  steps: 'step',
   links: 'link',
   nodes: 'node',
 }
 
-/** Turns `steps.0.fault.span` into `1st fault span`, and `recoveryPhase` into `recovery phase`. */
+/** Turns `steps.0.fault.span` into `1st step span`, and `recoveryPhase` into `recovery phase`. */
 function describeField(path: string): string {
   const [list = '', index = '', ...rest] = path.split('.')
+  if (list === 'groups') return `nodes in the group ${index}`
   const item = ITEM_NAMES[list]
   const toWords = (names: readonly string[]): string =>
     names.join(' ').replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`)
@@ -62,7 +63,7 @@ function describeField(path: string): string {
   const ordinal = formatOrdinal(Number(index) + 1)
   if (rest.join('.') === 'fault.nodes') return `nodes hit by the ${ordinal} fault`
   const names = rest
-    .filter((name) => name !== item && name !== 'of')
+    .filter((name) => ![item, 'fault', 'of'].includes(name))
     .map((name) => (name === 'at' ? 'time' : name))
   return `${ordinal} ${toWords([item, ...names])}`
 }
@@ -95,7 +96,7 @@ export function formatParameterValue(name: string, value: string): string {
 /** For example `500 nodes` or `loss 20 %`. */
 export function formatParameter(name: string, value: string): string {
   if (getParameterLabel(name) === 'nodes') return `${value} nodes`
-  if (name.endsWith('.fault.nodes'))
+  if (name.endsWith('.fault.nodes') || name.startsWith('groups.'))
     return `${formatParameterValue(name, value)} ${value.endsWith('%') ? 'of the ' : ''}${getParameterLabel(name)}`
   if (name === 'size' && value === '0') return 'instant streaming'
   return `${getParameterLabel(name)} ${formatParameterValue(name, value)}`

@@ -25,8 +25,8 @@ export interface VariantResult {
  * Runs each variant of a plan. An interrupted run keeps its measurements so far, marked as
  * incomplete.
  *
- * @param transcript selects the messages to record in the run of the default protocol
- * @returns the default protocol's result first; fewer results than planned if interrupted
+ * @param transcript selects the messages to record in the run of the first protocol
+ * @returns the results in the order of the plan; fewer results than planned if interrupted
  * @throws {CommandFailure} if interrupted before that run has any result
  */
 export async function runPlan(

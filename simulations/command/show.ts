@@ -14,22 +14,21 @@ export interface ShowOptions {
 
 /** Adds --show, --of and --during to a command. */
 export function addShowOptions(command: Command): Command {
-  const conflicting = ['json', 'csv']
   return command
     .addOption(
       new Option('--show <messages>', 'print the last 200 messages before the failure or the end')
         .choices(['messages'])
-        .conflicts(conflicting),
+        .conflicts('json'),
     )
     .addOption(
       new Option('--of <NODE,...>', 'show only messages from or to these nodes')
         .argParser((text) => text.split(','))
-        .conflicts(conflicting),
+        .conflicts('json'),
     )
     .addOption(
       new Option('--during <FROM-TO>', 'show only these seconds of the run, such as 12-14.5')
         .argParser(parseTimeRange)
-        .conflicts(conflicting),
+        .conflicts('json'),
     )
 }
 

@@ -19,6 +19,8 @@ export interface PlannedNode {
   readonly name: string
   readonly dc: string
   readonly rack: string
+  /** The kind of node that it is, if the scenario has drawn it for one. */
+  readonly group?: string
   /** null if only a step starts the node. */
   readonly startAt: Millis | null
   /**
@@ -91,6 +93,8 @@ export interface Scenario {
   readonly ring?: PlannedRing
   /** In any order. */
   readonly steps: readonly FaultStep[]
+  /** The time over which the cost of a workload is measured. Its publications are among the steps. */
+  readonly workload?: { readonly from: Millis; readonly to: Millis }
   /** The duration of the fault phase. A fault that lasts longer extends it. */
   readonly faultPhase: Millis
   /** The duration of the recovery phase, by whose end all live nodes must agree. */
@@ -107,6 +111,10 @@ export interface Scenario {
 
 export function getClusterSize({ nodes }: Pick<Scenario, 'nodes'>): number {
   return nodes.filter(({ isExtra }) => isExtra !== true).length
+}
+
+export function countPublications({ steps }: Pick<Scenario, 'steps'>): number {
+  return steps.filter(({ fault }) => fault.kind === 'publish').length
 }
 
 /** The settings of gossip and of the ring that the scenario sets, as text without units. */

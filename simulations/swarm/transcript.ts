@@ -1,5 +1,6 @@
 /** Records the messages of a run as text, one per line, in the format of the golden scripts. */
 import type { Channel, Millis } from '../../src/base/machine.ts'
+import { formatCount } from '../../src/base/text/quantity.ts'
 import { formatTaggedObject, formatWireMessage } from '../../src/reports/message-format.ts'
 import { Node } from '../../src/node/node.ts'
 import type { HostId, InstanceId } from '../../src/gossip/identity.ts'
@@ -18,9 +19,25 @@ export interface TranscriptFilter {
 }
 
 /** The subset of a kernel that a transcript uses. */
-interface TranscriptSource<M> {
+export interface TranscriptSource<M> {
+  readonly now: Millis
   readonly hosts: readonly VirtualHost<M>[]
   readonly network: Network<M>
+}
+
+/** Something that listens to the messages of a run, from before its first node starts. */
+export interface MessageListener {
+  listen<M>(source: TranscriptSource<M>, hasFailed: () => boolean): void
+  /** Holds the run back until the listener can take further messages. */
+  drain?(): Promise<void>
+}
+
+export function matchesFilter(
+  { of, during }: TranscriptFilter,
+  { at, from, to }: Pick<RecordedMessage, 'at' | 'from' | 'to'>,
+): boolean {
+  if (during !== null && (at < during.from || at > during.to)) return false
+  return of.length === 0 || of.includes(from) || of.includes(to)
 }
 
 interface RecordedMessage {
@@ -40,6 +57,7 @@ const MAX_PRINTED_MESSAGES = 200
 /** Listens to a run's network, and retains the most recent messages that match a filter. */
 export class Transcript {
   readonly filter: TranscriptFilter
+  private readonly isOpaque: boolean
   /** At most twice `MAX_PRINTED_MESSAGES`. */
   private messages: RecordedMessage[] = []
   private droppedCount = 0
@@ -47,7 +65,9 @@ export class Transcript {
   /** The hosts of the run; bounded by its scenario. */
   private hosts: readonly { readonly name: string }[] = []
 
-  constructor(filter: TranscriptFilter) {
+  /** @param isOpaque whether the messages are not the agent's, so that only their lengths are shown */
+  constructor(filter: TranscriptFilter, isOpaque = false) {
+    this.isOpaque = isOpaque
     this.filter = filter
   }
 
@@ -82,14 +102,16 @@ export class Transcript {
         (name) => `unknown node ${name}; the nodes include ${names.slice(0, 9).join(', ')}`,
       ),
       ...(before === 0 ? [] : [`${before} earlier messages omitted`]),
-      ...last.map((message) => formatMessageLine(message, legend)),
+      ...last.map((message) =>
+        this.isOpaque
+          ? `${formatRoute(message)}  ${formatCount(message.bytes.length, 'byte')}`
+          : formatMessageLine(message, legend),
+      ),
     ]
   }
 
   private record(message: RecordedMessage): void {
-    const { of, during } = this.filter
-    if (during !== null && (message.at < during.from || message.at > during.to)) return
-    if (of.length > 0 && !of.includes(message.from) && !of.includes(message.to)) return
+    if (!matchesFilter(this.filter, message)) return
     this.messages.push(message)
     if (this.messages.length < 2 * MAX_PRINTED_MESSAGES) return
     this.messages = this.messages.slice(MAX_PRINTED_MESSAGES)
@@ -98,16 +120,18 @@ export class Transcript {
 }
 
 /** A line such as `   0.424  a -> b  ping 1 for b`. The arrow is `=>` for a stream. */
-export function formatMessageLine(
-  { at, from, to, via, bytes }: RecordedMessage,
-  legend: MessageLabels,
-): string {
+export function formatMessageLine(recorded: RecordedMessage, legend: MessageLabels): string {
+  const { bytes } = recorded
   const message = isDataFrame(bytes) ? decodeRpcMessage(decodeDataFrame(bytes)) : undefined
   const description =
     message === undefined
       ? formatWireMessage(bytes, legend)
       : `rows: ${formatTaggedObject(message, legend)}`
-  return `${formatTranscriptTime(at)}  ${from} ${via === 'stream' ? '=>' : '->'} ${to}  ${description}`
+  return `${formatRoute(recorded)}  ${description}`
+}
+
+function formatRoute({ at, from, to, via }: RecordedMessage): string {
+  return `${formatTranscriptTime(at)}  ${from} ${via === 'stream' ? '=>' : '->'} ${to}`
 }
 
 /** Formats the time at the start of a line, in seconds. */

@@ -14,6 +14,8 @@ import { CommandFailure } from './failure.ts'
 
 export interface Output {
   write(text: string): void
+  /** Resolves once the reader has taken all that was written, or has gone. */
+  drain?(): Promise<void>
   /** How commands in messages are spelled here: with the `--api` of this invocation, if any. */
   readonly style?: MessageStyle
   /** Whether this is a terminal. Colours and redrawing are used only on terminals. */
@@ -189,6 +191,7 @@ function splitKeys(text: string): readonly string[] {
 function createOutput(stream: NodeJS.WriteStream): Output {
   return {
     write: (text) => void stream.write(text),
+    drain: () => new Promise((resolve) => stream.write('', () => resolve())),
     // Despite its type, `isTTY` is undefined on a pipe, and in CI picocolors treats undefined as
     // true. A dumb terminal, as in Emacs, would print cursor movements as text.
     terminal: 'isTTY' in stream && stream.isTTY && process.env['TERM'] !== 'dumb',

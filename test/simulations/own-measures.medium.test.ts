@@ -128,10 +128,11 @@ test.each<[string, (node: SimulatedNode) => SimulatedNode]>([
 test('the logarithmic plot of an own measure has room for the whole interval', () => {
   const own = { 'own.error': { description: 'error' } }
   const tally = new GroupTally('mine', {}, [], { own })
-  for (const [run, last] of [0.9, 1, 1.1].entries()) {
-    tally.addSeriesLine(run, ['own.error', '', 0, 1e6])
-    tally.addSeriesLine(run, ['own.error', '', 1000, last])
-  }
+  for (const last of [0.9, 1, 1.1])
+    tally.add({}, [
+      ['own.error', '', 0, 1e6],
+      ['own.error', '', 1000, last],
+    ])
   const { chart } = assertDefined(plotOwnMeasure('own.error', [tally.group], []), 'a plot')
   expect(chart.y?.type).toBe('log')
   const low = tally.group.own?.['own.error']?.series.at(-1)?.meanLow

@@ -69,3 +69,17 @@ test('HyParView owes its reliability after many crashes to its passive view', ()
   expect(repaired).toBeGreaterThan(80)
   expect(bare).toBeLessThan(50)
 })
+
+test('free riders cost as much coverage as the equation of an epidemic says', () => {
+  const shares = [0, 0.2, 0.4]
+  const flags = ' --set groups.rider=0%,20%,40% --seeds 1-5 --measure factCoverage'
+  const coverages = runStudy('free-riders', flags).map(
+    ({ spreads }) => spreads['factCoverage']?.mean,
+  )
+  expect(coverages).toHaveLength(shares.length)
+  for (const [index, share] of shares.entries()) {
+    let reached = 1
+    for (let i = 0; i < 100; i++) reached = 1 - Math.exp(-4 * (1 - share) * reached)
+    expect(Math.abs((coverages[index] ?? NaN) - 100 * reached)).toBeLessThan(3)
+  }
+})

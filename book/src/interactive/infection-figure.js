@@ -57,51 +57,114 @@
     return sum;
   }
 
+  // simulations/scenarios/measures/node-states.ts
+  function listReceipts({
+    receivers,
+    delays,
+    senders,
+    otherReceipts
+  }) {
+    const due = receivers.map((receiver, i) => ({
+      receiver,
+      delay: at(delays, i),
+      sender: senders[i] ?? null
+    }));
+    return [...due, ...otherReceipts].sort((one, other) => one.delay - other.delay);
+  }
+  function listNodeStates(propagation, uptime) {
+    const { kind, about, since, receivers, delays, missed, excluded } = propagation;
+    const receipts = Map.groupBy(listReceipts(propagation), ({ receiver }) => receiver);
+    const downtimes = Map.groupBy(uptime.downtimes, ({ name }) => name);
+    const awaitedUntil = new Map([
+      ...excluded.map((name) => [name, 0]),
+      ...receivers.map((name, i) => [name, at(delays, i)]),
+      ...missed.map((name) => [name, Infinity])
+    ]);
+    const listStates = (name) => {
+      const getFreshState = (ms) => kind === "fact" || ms <= (awaitedUntil.get(name) ?? -1) ? "lacks" : "unconcerned";
+      const events = [
+        ...(downtimes.get(name) ?? []).flatMap((downtime) => listEvents(downtime, since)),
+        ...name === about && kind !== "fall" ? [{ ms: 0, kind: "receipt" }] : [],
+        ...(receipts.get(name) ?? []).map(
+          ({ delay, sender }) => ({ ms: round(delay), kind: "receipt", sender })
+        )
+      ].sort((one, other) => one.ms - other.ms);
+      let isDown = false;
+      let known = getFreshState(0);
+      const changes = [{ ms: 0, state: known }];
+      for (const event of events) {
+        const ms = Math.max(0, event.ms);
+        if (event.kind !== "receipt") isDown = event.kind === "stop";
+        if (event.kind === "start") known = getFreshState(ms);
+        if (event.kind === "receipt") known = "knows";
+        const state = isDown ? "down" : known;
+        if (changes.at(-1)?.ms === ms) changes.pop();
+        const sender = "sender" in event ? event.sender : null;
+        if (state !== changes.at(-1)?.state) changes.push({ ms, state, ...sender && { sender } });
+      }
+      return changes;
+    };
+    return new Map(uptime.nodes.map((name) => [name, listStates(name)]));
+  }
+  function listEvents({ from, to, isSameProcess }, since) {
+    const stop = { ms: round(from - since), kind: "stop" };
+    if (to === null) return [stop];
+    return [stop, { ms: round(to - since), kind: isSameProcess === true ? "resume" : "start" }];
+  }
+  function round(ms) {
+    return Math.round(ms * 1e3) / 1e3;
+  }
+
   // simulations/command/report/spread-layout.ts
-  function layOutSpread(title, colour, propagation) {
-    const tree = buildTree(propagation);
+  function layOutSpread(title, colour, propagation, uptime) {
+    const { about, receivers, missed, delays, audience, superseded } = propagation;
+    const { nodes: names = [about, ...receivers, ...missed], downtimes = [] } = uptime ?? {};
+    const statesByName = listNodeStates(propagation, { nodes: names, downtimes });
+    const tree = buildTree(propagation, names);
     for (const node of tree.toReversed())
       if (node.parent !== void 0) node.parent.leaves += Math.max(1, node.leaves);
     const { leaves } = at(tree, 0);
     const rings = Math.max(...tree.map(({ depth }) => depth));
-    const radiusOf = (depth) => depth === 0 ? 0 : round(exp(0.7 * ln(depth / rings)));
-    const indexes = new Map(tree.map((node, index) => [node, index]));
+    const radiusOf = (depth) => depth === 0 ? 0 : round2(exp(0.7 * ln(depth / rings)));
     const nodes = tree.map((node) => {
-      const { name, time, parent, isTold, depth } = node;
+      const { name, isReached, parent, depth } = node;
       const width = Math.max(1, node.leaves);
       if (parent !== void 0) {
         node.nextLeaf = parent.nextLeaf;
         parent.nextLeaf += width;
       }
       const angle = 2 * Math.PI * (node.nextLeaf + width / 2) / Math.max(1, leaves);
-      const radius = time === null && parent !== void 0 ? 1 : radiusOf(depth);
-      const toldBy = isTold && parent !== void 0 ? indexes.get(parent) ?? null : null;
-      const position = { x: round(radius * Math.sin(angle)), y: round(-radius * Math.cos(angle)) };
-      return {
-        name,
-        ...position,
-        time,
-        toldBy,
-        ...depth === 0 && time === null && { downAt: 0 }
-      };
+      const radius = isReached ? radiusOf(depth) : 1;
+      const position = { x: round2(radius * Math.sin(angle)), y: round2(-radius * Math.cos(angle)) };
+      return { name, ...position, states: statesByName.get(name) ?? [] };
     });
-    return { title, colour, nodes, rings: Array.from({ length: rings }, (_, i) => radiusOf(i + 1)) };
-  }
-  function buildTree(propagation) {
-    const { kind, about, receivers, senders, delays, missed } = propagation;
-    const createNode = (name, time, parent, isTold = false) => {
-      const depth = parent === void 0 ? 0 : parent.depth + 1;
-      return { name, time, parent, isTold, depth, leaves: 0, nextLeaf: 0 };
+    const hasChanges = nodes.some(
+      ({ states }) => states.slice(1).some(({ state }) => state !== "knows")
+    );
+    const coverage = { due: audience + superseded, delays: delays.map(round2) };
+    return {
+      title,
+      colour,
+      nodes,
+      ...(hasChanges || missed.length > 0) && { coverage },
+      rings: Array.from({ length: rings }, (_, i) => radiusOf(i + 1))
     };
-    const root = createNode(about, kind === "fall" ? null : 0);
-    const byName = /* @__PURE__ */ new Map([[about, root]]);
-    for (const [i, name] of receivers.entries()) {
-      const sender = byName.get(senders[i] ?? null);
-      byName.set(name, createNode(name, round(at(delays, i)), sender ?? root, sender !== void 0));
-    }
-    return [...byName.values(), ...missed.map((name) => createNode(name, null, root))];
   }
-  function round(value) {
+  function buildTree(propagation, names) {
+    const byName = /* @__PURE__ */ new Map();
+    const add = (name, isReached, parent) => {
+      const depth = parent === void 0 ? 0 : parent.depth + 1;
+      if (!byName.has(name))
+        byName.set(name, { name, isReached, parent, depth, leaves: 0, nextLeaf: 0 });
+    };
+    add(propagation.about, true);
+    const root = byName.get(propagation.about);
+    for (const { receiver, sender } of listReceipts(propagation))
+      add(receiver, true, byName.get(sender) ?? root);
+    for (const name of names) add(name, false, root);
+    return [...byName.values()];
+  }
+  function round2(value) {
     return Math.round(value * 1e3) / 1e3;
   }
 
@@ -142,7 +205,9 @@
           (markup, from, until) => from <= now && now < until ? markup : ""
         );
         slider2.value = String(frame);
-        const states = spreads.map((spread) => `${spread.title}: ${describeSpread(spread, now)}`);
+        const states = spreads.map(
+          (spread) => `${spread.title}: ${describeSpread(spread, now)} ${describeCoverage(spread, now)}`.trim()
+        );
         slider2.setAttribute("aria-valuetext", [formatClock(now), ...states].join("; "));
       }
     };
@@ -155,32 +220,39 @@
   }
   function listFrameTimes(spreads) {
     const steps = 30;
-    const times = spreads.flatMap(({ nodes }) => {
-      const latestFirst = nodes.flatMap(({ time }) => time ?? []).sort((a, b) => b - a);
-      return latestFirst.filter((_, i) => i % Math.ceil(latestFirst.length / steps) === 0);
-    });
-    const stops = spreads.flatMap(
-      ({ nodes }) => nodes.flatMap(({ time, downAt }) => time === null ? downAt ?? [] : [])
-    );
-    const end = Math.max(0, ...times, ...stops);
-    times.push(end);
-    for (let step = 0; step < steps; step++) times.push(end * step / steps);
+    const pickTimes = ({ nodes }, ofReceipts) => {
+      const latestFirst = nodes.flatMap(
+        ({ states }) => states.filter(
+          ({ ms, state }) => ofReceipts ? state === "knows" : state !== "knows" && ms > 0
+        )
+      ).map(({ ms }) => ms).sort((a, b) => b - a);
+      const times2 = ofReceipts ? latestFirst : [...new Set(latestFirst)];
+      return times2.filter((_, i) => i % Math.ceil(times2.length / steps) === 0);
+    };
+    const times = spreads.flatMap((spread) => pickTimes(spread, true));
+    const lastReceipt = Math.max(0, ...times);
+    times.push(...spreads.flatMap((spread) => pickTimes(spread, false)));
+    for (let step = 0; step < steps; step++) times.push(lastReceipt * step / steps);
     return [...new Set(times)].sort((a, b) => a - b);
   }
   function renderSpreads(spreads, times, columns, timed) {
     const panelWidth = 340;
-    const panelHeight = 372;
+    const panelHeight = spreads.some(({ coverage }) => coverage) ? 396 : 372;
     const clockHeight = 30;
     const width = panelWidth * columns;
-    const hasCrosses = spreads.some(({ nodes }) => nodes.some(({ downAt }) => downAt !== void 0));
+    const [hasCrosses, hasUnconcerned] = ["down", "unconcerned"].map(
+      (shown) => spreads.some(
+        ({ nodes }) => nodes.some(({ states }) => states.some(({ state }) => state === shown))
+      )
+    );
     const legendTop = clockHeight + panelHeight * Math.ceil(spreads.length / columns);
-    const height = legendTop + (hasCrosses ? 44 : 24);
+    const height = legendTop + (hasCrosses || hasUnconcerned ? 44 : 24);
     const panels = spreads.map((spread, i) => {
       const x = panelWidth * (i % columns + 0.5);
       const y = clockHeight + panelHeight * Math.floor(i / columns);
       const counts = times.map(
         (now, frame) => timed(
-          `<text y="34">${describeSpread(spread, now)}</text>`,
+          `<text y="34">${describeSpread(spread, now)}</text>` + (spread.coverage ? `<text y="386" font-size="13">${describeCoverage(spread, now)}</text>` : ""),
           now,
           times[frame + 1] ?? Infinity
         )
@@ -194,7 +266,7 @@
         times[frame + 1] ?? Infinity
       )
     );
-    const legend = `<g transform="translate(${width / 2 - 150} ${legendTop + 12})" text-anchor="start" font-size="13"><circle cx="4" r="4"/><text x="14" y="4">knows</text><circle cx="78" r="4" fill="none" stroke="currentColor"/><text x="88" y="4">does not</text><path d="M162 0h18" stroke="currentColor"/><text x="186" y="4">who told whom</text>` + (hasCrosses ? '<path d="M0 16l8 8m-8 0l8-8" stroke="currentColor"/><text x="14" y="24">has stopped</text>' : "") + "</g>";
+    const legend = `<g transform="translate(${width / 2 - 150} ${legendTop + 12})" text-anchor="start" font-size="13"><circle cx="4" r="4"/><text x="14" y="4">knows</text><circle cx="78" r="4" fill="none" stroke="currentColor"/><text x="88" y="4">does not</text><path d="M162 0h18" stroke="currentColor"/><text x="186" y="4">who told whom</text>` + (hasCrosses ? '<path d="M0 16l8 8m-8 0l8-8" stroke="currentColor"/><text x="14" y="24">does not run</text>' : "") + (hasUnconcerned ? '<circle cx="166" cy="20" r="4" opacity=".25"/><text x="186" y="24">is not concerned</text>' : "") + "</g>";
     return `<svg xmlns="http://www.w3.org/2000/svg" role="img" aria-label="Who told whom, as a tree for each protocol" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" fill="currentColor" font-family="Inter, system-ui, sans-serif" font-size="14" text-anchor="middle">${clock.join("")}${panels.join("")}${legend}</svg>`;
   }
   function renderTree({ colour, nodes, rings, edges = [] }, timed) {
@@ -206,35 +278,66 @@
       (ends) => `<path d="M${ends.map((end) => (end * radius).toFixed(1)).join(" ")}" stroke-opacity=".25"/>`
     );
     const informed = [];
-    for (const [i, { name, time, toldBy, downAt = Infinity }] of nodes.entries()) {
+    const pointsByName = new Map(nodes.map(({ name }, i) => [name, points[i]?.join(" ")]));
+    for (const [i, { name, states }] of nodes.entries()) {
       const [x, y] = points[i] ?? [];
-      const tooltip = `<title>${toXmlText(name)}${time === null ? "" : `, ${formatClock(time)}`}</title>`;
       const dot = `<circle cx="${x}" cy="${y}" r="${size}"`;
       const arm = i === 0 ? 6 : Number(size);
-      const cross = `<path d="M${x} ${y}m-${arm}-${arm}l${2 * arm} ${2 * arm}m-${2 * arm} 0l${2 * arm}-${2 * arm}" stroke-width="${arm / 2}" class="down">${tooltip}</path>`;
-      const ring = time === null ? `${dot} pointer-events="all">${tooltip}</circle>` : `${dot}/>`;
-      if (downAt === Infinity) waiting.push(ring);
-      else if (downAt === 0) waiting.push(cross);
-      else waiting.push(timed(ring, 0, downAt), timed(cross, downAt, Infinity));
-      if (time === null) continue;
-      const line = toldBy === null ? "" : `<path d="M${points[toldBy]?.join(" ")} ${x} ${y}"/>`;
-      informed.push(timed(`${line}${dot} class="knows">${tooltip}</circle>`, time, downAt));
-      if (downAt < Infinity) informed.push(timed(line, downAt, Infinity));
+      for (const [j, { ms, state, sender }] of states.entries()) {
+        const until = states[j + 1]?.ms ?? Infinity;
+        const tooltip = `<title>${toXmlText(name)}${state === "knows" ? `, ${formatClock(ms)}` : ""}</title>`;
+        const marks = {
+          knows: `${dot} class="knows">${tooltip}</circle>`,
+          lacks: `${dot} pointer-events="all">${tooltip}</circle>`,
+          unconcerned: `${dot} fill="currentColor" stroke="none" opacity=".25">${tooltip}</circle>`,
+          down: `<path d="M${x} ${y}m-${arm}-${arm}l${2 * arm} ${2 * arm}m-${2 * arm} 0l${2 * arm}-${2 * arm}" stroke-width="${arm / 2}" class="down">${tooltip}</path>`
+        };
+        const line = sender === void 0 ? "" : `<path d="M${pointsByName.get(sender)} ${x} ${y}"/>`;
+        if (state === "knows") informed.push(timed(line + marks.knows, ms, until));
+        if (state === "knows" && until < Infinity) informed.push(timed(line, until, Infinity));
+        const isCovered = state === "lacks" && states.length === 2 && states[1]?.state === "knows";
+        if (isCovered) waiting.push(`${dot}/>`);
+        else if (state !== "knows") waiting.push(timed(marks[state], ms, until));
+      }
     }
     return `<g fill="none" stroke="currentColor"><g stroke-opacity=".1">${hops.join("")}</g><g stroke-opacity=".5">${waiting.join("")}</g></g><g fill="${colour}" stroke="${colour}">${informed.join("")}</g>`;
   }
-  function describeSpread({ nodes }, now) {
-    const alive = nodes.filter(({ downAt = Infinity }) => downAt > now);
-    const times = alive.map(({ time }) => time ?? Infinity);
-    const count = times.filter((time) => time <= now).length;
-    const completion = count > 0 && count === alive.length ? ` after ${formatClock(Math.max(...times))}` : "";
-    return `${count} of ${alive.length} know${completion}`;
+  function describeSpread({ nodes, coverage }, now) {
+    const present = nodes.flatMap(({ states }) => states.findLast(({ ms }) => ms <= now) ?? []);
+    const times = present.flatMap(({ ms, state }) => state === "knows" ? ms : []);
+    const count = times.length + present.filter(({ state }) => state === "lacks").length;
+    if (coverage) return `${times.length} of ${count} that run know`;
+    const completion = count > 0 && times.length === count ? ` after ${formatClock(Math.max(...times))}` : "";
+    return `${times.length} of ${count} know${completion}`;
+  }
+  function describeCoverage({ coverage }, now) {
+    if (coverage === void 0) return "";
+    const { due, delays } = coverage;
+    const count = delays.filter((delay) => delay <= now).length;
+    const completion = count > 0 && count === due ? ` after ${formatClock(delays.at(-1) ?? 0)}` : "";
+    return `coverage: ${count} of ${due} due receipts${completion}`;
   }
   function formatClock(ms) {
     return ms < 1e3 ? `${ms.toFixed(ms < 10 ? 1 : 0)} ms` : `${(ms / 1e3).toFixed(2)} s`;
   }
   function toXmlText(text2) {
     return text2.replaceAll(/[&<>]/g, (character) => `&#${character.charCodeAt(0)};`);
+  }
+
+  // simulations/protocols/custom/error-location.ts
+  var import_meta = {};
+  var [, ROOT, BUILT] = /^file:\/\/(.*)\/(?:(dist)\/|simulations\/protocols\/)/.exec(
+    import_meta.url.replace("/dist/simulations/", "/dist/")
+  ) ?? [];
+  var OWN_FOLDERS = (BUILT ? ["dist"] : ["src", "simulations"]).map((name) => `${ROOT}/${name}/`);
+  function findUserFrame(thrown) {
+    const frames = thrown instanceof Error ? thrown.stack?.match(/(?<=^ {4})at .*:\d+:\d+\)?$/gm) : [];
+    return frames?.find(
+      (frame) => !/[ (]node:/.test(frame) && !OWN_FOLDERS.some((folder) => frame.includes(folder))
+    );
+  }
+  function formatErrorLocation(thrown) {
+    return `${String(thrown)} ${findUserFrame(thrown) ?? ""}`.trim();
   }
 
   // simulations/protocols/custom/custom-node.ts
@@ -319,18 +422,18 @@
       const effects = this.callGuarded(method, call);
       if (!isList(effects))
         throw this.createResultError(method, "a value that is not a list of effects");
-      let messages = 0;
+      let messages2 = 0;
       for (const effect of effects) {
         if (!isEffect(effect))
           throw this.createResultError(
             method,
             `${formatTruncated(effect)}, which is not a valid effect`
           );
-        if (effect.kind !== "event") messages++;
+        if (effect.kind !== "event") messages2++;
         else if (effect.event.kind === "up" || effect.event.kind === "down")
           this.setUp(effect.event.member, effect.event.kind === "up");
       }
-      this.countActions(method === "wake", messages, now);
+      this.countActions(method === "wake", messages2, now);
       return effects;
     }
     setUp(member, isUp) {
@@ -348,11 +451,11 @@
       }
       if (hasWoken) this.wakes++;
       this.messages += sent;
-      const { name, wakes, messages } = this;
-      if (wakes + messages <= this.maxActions) return;
+      const { name, wakes, messages: messages2 } = this;
+      if (wakes + messages2 <= this.maxActions) return;
       const advice = hasWoken && this.wakeAt < now + 1 ? `At ${now} ms, wake() left wakeAt at ${this.wakeAt}. Set it to a later time, or to Infinity.` : "Check that a node does not answer or forward the same message again and again.";
       throw new ProtocolError(
-        `${name} woke ${wakes} times and sent ${messages} messages within a simulated second. ${advice}`
+        `${name} woke ${wakes} times and sent ${messages2} messages within a simulated second. ${advice}`
       );
     }
     callGuarded(method, call) {
@@ -382,11 +485,6 @@
     }
     if (value.kind !== "send" && value.kind !== "stream") return false;
     return "to" in value && typeof value.to === "string" && "bytes" in value && value.bytes instanceof Uint8Array;
-  }
-  function formatErrorLocation(thrown) {
-    const text2 = thrown instanceof Error ? thrown.stack ?? thrown.message : String(thrown);
-    const [message = "", frame = ""] = text2.split(/\n(?= {4}at )/);
-    return `${message} ${frame.trim()}`.trim();
   }
   function formatTruncated(value) {
     const text2 = JSON.stringify(value);
@@ -1228,6 +1326,8 @@
     onSent;
     /** Called for every delivery of a datagram that is scheduled: twice for a duplicated one. */
     onScheduled;
+    /** Like `onSent`, for a listener that also needs the fate of the message. */
+    follow;
     /** When the last of the datagrams that have been sent so far arrives. */
     lastArrivalAt = 0;
     links;
@@ -1282,27 +1382,40 @@
       from.packetsSent++;
       const destination = this.findIndex(to) ?? UNKNOWN_ADDRESS;
       const isKnownAddress = destination !== UNKNOWN_ADDRESS;
-      this.onSent?.({ at: now / 1e3, from, to, isKnownAddress, size, bytes, via: "datagram" });
+      const onFate = this.announce({
+        at: now / 1e3,
+        from,
+        to,
+        isKnownAddress,
+        size,
+        bytes,
+        via: "datagram"
+      });
       const target = this.owners[destination];
-      if (target === void 0 || !this.passes(from, target)) return;
+      if (target === void 0 || !this.passes(from, target)) return onFate?.("lost");
       const faults = this.faults.isEmpty ? void 0 : this.faults;
-      if (faults?.refuses(from.index, target.index, "datagrams") === true) return;
+      if (faults?.refuses(from.index, target.index, "datagrams") === true) return onFate?.("refused");
       const loss = faults?.getLossRate(from.index, target.index, now) ?? 0;
       const link = this.links.getLink(from, target);
-      if (loss === 1 || link.loss === 1 || bytes.length > (link.datagramLimit ?? Infinity)) return;
+      if (loss === 1 || link.loss === 1 || bytes.length > (link.datagramLimit ?? Infinity))
+        return onFate?.("lost");
       const sentAt = this.links.enqueue(link, from, target, size, now);
       const first = sentAt === NEVER ? NEVER : this.links.drawDatagramArrival(link, loss, sentAt);
-      if (first === NEVER) return;
+      if (first === NEVER) return onFate?.("lost");
       const lag = faults?.getLag(from.index, target.index) ?? 0;
-      this.deliverDatagram(first + lag, destination, from.address, bytes);
+      this.deliverDatagram(first + lag, destination, from.address, bytes, onFate);
       const second = this.links.drawDuplicateArrival(link, sentAt);
       if (second === NEVER) return;
       this.deliverDatagram(second + lag, destination, from.address, bytes);
     }
-    deliverDatagram(at2, to, from, bytes) {
+    announce(sent) {
+      this.onSent?.(sent);
+      return this.follow?.(sent);
+    }
+    deliverDatagram(at2, to, from, bytes, onFate) {
       if (at2 > this.lastArrivalAt) this.lastArrivalAt = at2;
       this.onScheduled?.(at2 / 1e3, bytes);
-      this.scheduler.deliver(at2, "datagram", to, from, bytes);
+      this.scheduler.deliver(at2, "datagram", to, from, bytes, onFate);
     }
     sendFrame(from, to, bytes, now, hold) {
       const target = this.at(to);
@@ -1311,20 +1424,29 @@
       from.bytesSent += size;
       from.packetsSent += isOpen ? SEGMENT_PACKETS : STREAM_PACKETS;
       const isKnownAddress = target !== void 0 || this.findIndex(to) !== void 0;
-      this.onSent?.({ at: now / 1e3, from, to, isKnownAddress, size, bytes, via: "stream" });
-      if (target === void 0 || !this.passes(from, target) || !this.passes(target, from)) {
-        return this.failStream(from, to, "lost", now);
-      }
+      const onFate = this.announce({
+        at: now / 1e3,
+        from,
+        to,
+        isKnownAddress,
+        size,
+        bytes,
+        via: "stream"
+      });
+      const fail = (fate, why) => {
+        onFate?.(fate);
+        this.failStream(from, to, why, now);
+      };
+      if (target === void 0 || !this.passes(from, target) || !this.passes(target, from))
+        return fail("lost", "lost");
       if (!isOpen && this.faults.refuses(from.index, target.index, "streams"))
-        return this.failStream(from, to, "refused", now);
+        return fail("refused", "refused");
       const arrival = this.computeFrameArrival(from, target, size, now);
-      if (arrival === NEVER) return this.failStream(from, to, "lost", now);
-      if (target.node === void 0) {
-        return this.failStream(from, to, target.isPoweredOff ? "lost" : "refused", now);
-      }
+      if (arrival === NEVER) return fail("lost", "lost");
+      if (target.node === void 0) return fail("down", target.isPoweredOff ? "lost" : "refused");
       if (hold === "own") this.connections.open(from, target);
       const destination = this.registerAddress(to);
-      this.scheduler.deliver(arrival, "stream", destination, from.address, bytes);
+      this.scheduler.deliver(arrival, "stream", destination, from.address, bytes, onFate);
       const duplication = this.faults.findDuplicateFault(target.index);
       const late = duplication === void 0 ? NEVER : this.links.drawFrameDuplicateDelay(duplication);
       if (late < NEVER)
@@ -1886,10 +2008,16 @@
       const receiveDatagram = createReceiver("datagram");
       const receiveFrame = createReceiver("stream");
       this.network = new Network(links, {
-        deliver: (time, via, toIndex, from, bytes) => {
+        deliver: (time, via, toIndex, from, bytes, onFate) => {
           this.lastArrivalAt = Math.max(this.lastArrivalAt, time);
           const receive = via === "datagram" ? receiveDatagram : receiveFrame;
-          this.scheduler.schedule(time, receive, toIndex, from, bytes);
+          if (onFate === void 0)
+            return this.scheduler.schedule(time, receive, toIndex, from, bytes);
+          this.scheduler.schedule(time, () => {
+            const host = this.network.owner(toIndex);
+            onFate(host === void 0 ? "lost" : host.node === void 0 ? "down" : "delivered");
+            receive(toIndex, from, bytes);
+          });
         },
         close: (time, host, peer, why) => this.driver.scheduleInput(host, time, { kind: "closed", peer, why })
       });
@@ -2174,38 +2302,6 @@
     const bytes = new Uint8Array(utf8Length(text2));
     writeUtf8(text2, bytes, 0);
     return bytes;
-  }
-  var BATCH_UNITS = 1024;
-  function readUtf8(bytes, from = 0, to = bytes.length) {
-    let text2 = "";
-    let units = [];
-    for (let i = from; i < to; ) {
-      if (units.length >= BATCH_UNITS) {
-        text2 += String.fromCharCode(...units);
-        units = [];
-      }
-      const lead = bytes[i] ?? 0;
-      const size = lead < 128 ? 1 : lead >= 194 && lead < 224 ? 2 : lead >= 224 && lead < 240 ? 3 : 4;
-      if (size === 4 && !(lead >= 240 && lead < 245)) return void 0;
-      const point = size === 1 ? lead : readCodePoint(bytes, i, size, to);
-      if (point === void 0) return void 0;
-      if (point < 65536) units.push(point);
-      else units.push(55296 | point - 65536 >> 10, 56320 | point & 1023);
-      i += size;
-    }
-    return text2 + String.fromCharCode(...units);
-  }
-  var MIN_CODE_POINT_BY_LENGTH = [0, 0, 128, 2048, 65536];
-  function readCodePoint(bytes, from, size, to) {
-    if (from + size > to) return void 0;
-    let point = (bytes[from] ?? 0) & 127 >> size;
-    for (let i = 1; i < size; i++) {
-      const byte = bytes[from + i] ?? 0;
-      if ((byte & 192) !== 128) return void 0;
-      point = point * 64 + (byte & 63);
-    }
-    const overlong = point < (MIN_CODE_POINT_BY_LENGTH[size] ?? 0);
-    return overlong || point > 1114111 || isSurrogate(point) ? void 0 : point;
   }
   function writeCodePoint(point, into, offset) {
     let end = offset;
@@ -2831,13 +2927,11 @@
     }
   };
   var NO_RUMORS = /* @__PURE__ */ new Map();
-  var lastAddition;
+  var lastShared = NO_RUMORS;
   function addRumor(before, rumor, firstRound) {
-    const last = lastAddition;
-    if (last?.before === before && last.rumor === rumor && last.after.get(rumor) === firstRound)
-      return last.after;
-    lastAddition = { before, rumor, after: new Map(before).set(rumor, firstRound) };
-    return lastAddition.after;
+    if (before.size > 0) return (before.size === 1 ? new Map(before) : before).set(rumor, firstRound);
+    if (lastShared.get(rumor) !== firstRound) lastShared = /* @__PURE__ */ new Map([[rumor, firstRound]]);
+    return lastShared;
   }
   var EpidemicNode = class {
     wakeAt;
@@ -2865,29 +2959,29 @@
       this.wakeAt = Math.ceil(node.now / settings.period) * settings.period;
     }
     publish(_key, _value, now) {
-      const round2 = Math.ceil(now / this.settings.period);
-      this.learn(`${now} ${this.name}`, round2);
+      const round3 = Math.ceil(now / this.settings.period);
+      this.learn(`${now} ${this.name}`, round3);
       return [];
     }
     // ANCHOR: epidemic
     /** Begins a round. All nodes do so at the same time. */
     wake(now) {
-      const round2 = this.getRound(now);
-      this.wakeAt = (round2 + 1) * this.settings.period;
+      const round3 = this.getRound(now);
+      this.wakeAt = (round3 + 1) * this.settings.period;
       const kind = this.mode === "push" ? "push" : "pull";
-      const rumors = this.mode === "pull" ? [] : this.listRumors(round2);
+      const rumors = this.mode === "pull" ? [] : this.listRumors(round3);
       if (kind === "push" && rumors.length === 0) return [];
       const bytes = encode(kind, rumors);
       const peers = this.pickRandomPeers();
       return peers.map((to) => ({ kind: "send", to, bytes }));
     }
     receive(from, bytes, now) {
-      const round2 = this.getRound(now);
+      const round3 = this.getRound(now);
       const { kind, rumors: received } = decode(bytes);
       const fresh = received.filter((rumor) => !this.firstRounds.has(rumor));
-      for (const rumor of fresh) this.learn(rumor, round2 + 1);
+      for (const rumor of fresh) this.learn(rumor, round3 + 1);
       const effects = fresh.map(reportReceipt);
-      const reply = kind === "pull" ? this.listRumors(round2) : [];
+      const reply = kind === "pull" ? this.listRumors(round3) : [];
       if (reply.length > 0) effects.push({ kind: "send", to: from, bytes: encode("push", reply) });
       return effects;
     }
@@ -2899,12 +2993,12 @@
       return Math.floor(now / this.settings.period);
     }
     /** The rumors that this node passes on in a round. */
-    listRumors(round2) {
+    listRumors(round3) {
       if (this.firstRounds.size === 0) return [];
       const limit = this.settings.rounds === 0 ? Infinity : this.settings.rounds;
       const rumors = [];
       for (const [rumor, first] of this.firstRounds)
-        if (round2 >= first && round2 < first + limit) rumors.push(rumor);
+        if (round3 >= first && round3 < first + limit) rumors.push(rumor);
       return rumors;
     }
     pickRandomPeers() {
@@ -2929,20 +3023,17 @@
     return book;
   }
   var lastMessages = {};
+  var messages = /* @__PURE__ */ new WeakMap();
   function encode(kind, rumors) {
     const last = lastMessages[kind];
     if (last?.rumors.length === rumors.length && rumors.every((each, i) => each === last.rumors[i]))
       return last.bytes;
     const bytes = encodeUtf8([kind, ...rumors].join("\n"));
-    lastMessages[kind] = { kind, rumors, bytes };
+    messages.set(bytes, lastMessages[kind] = { kind, rumors, bytes });
     return bytes;
   }
   function decode(bytes) {
-    const { push, pull } = lastMessages;
-    if (bytes === push?.bytes) return push;
-    if (bytes === pull?.bytes) return pull;
-    const [kind = "", ...rumors] = (readUtf8(bytes) ?? "").split("\n");
-    return { kind, rumors, bytes };
+    return assertDefined(messages.get(bytes), "a sent message");
   }
   function reportReceipt(rumor) {
     const space = rumor.indexOf(" ");
@@ -3021,7 +3112,15 @@
      */
     hopsByNode = /* @__PURE__ */ new Map();
     maxHops = 0;
-    constructor(kind, about, since, audience) {
+    /** Bounded by the nodes of the world. */
+    excluded = [];
+    /** Bounded by the starts of the nodes. */
+    otherReceipts = [];
+    running;
+    key;
+    constructor(kind, about, since, audience, key) {
+      this.key = key;
+      this.running = audience.length;
       this.kind = kind;
       this.about = about;
       this.since = since;
@@ -3030,22 +3129,23 @@
       this.hopsByNode.set(about, 0);
     }
     /**
-     * Records that a node received the update.
+     * Records that a node received the update. A metadata update must be new to the node's process.
      * @param sender the node whose message carried it, if any
-     * @returns whether all nodes have it now
      */
-    recordReceipt(name, now, sender) {
-      if (this.waiting.delete(name)) {
-        this.delays.push(now - this.since);
-        this.receivers.push(name);
-        const senderHops = sender === void 0 ? void 0 : this.hopsByNode.get(sender);
-        const isCarried = senderHops !== void 0 && (sender !== this.about || this.kind !== "fall");
-        this.senders.push(isCarried ? sender ?? null : null);
-        const hops = (senderHops ?? NaN) + 1;
-        this.hopsByNode.set(name, hops);
-        if (hops > this.maxHops) this.maxHops = hops;
-      }
-      return this.isComplete;
+    recordReceipt(receiver, now, sender) {
+      const isDue = this.waiting.delete(receiver);
+      if (!isDue && this.kind !== "fact" && this.hopsByNode.has(receiver)) return;
+      const senderHops = sender === void 0 ? void 0 : this.hopsByNode.get(sender);
+      const isCarried = senderHops !== void 0 && (sender !== this.about || this.kind !== "fall");
+      const carrier = isCarried ? sender ?? null : null;
+      const delay = now - this.since;
+      const hops = (senderHops ?? NaN) + 1;
+      this.hopsByNode.set(receiver, hops);
+      if (!isDue) return void this.otherReceipts.push({ receiver, delay, sender: carrier });
+      this.delays.push(delay);
+      this.receivers.push(receiver);
+      this.senders.push(carrier);
+      if (hops > this.maxHops) this.maxHops = hops;
     }
     /** The time of the update itself, if no node has received it. */
     get lastReceiptAt() {
@@ -3063,7 +3163,7 @@
     }
     /** Excludes a node that has stopped, and so will never receive the update. */
     removeNode(name) {
-      this.waiting.delete(name);
+      if (this.waiting.delete(name)) this.excluded.push(name);
     }
     /** Stops tracking, because a newer update has superseded this one. */
     supersede() {
@@ -3075,13 +3175,17 @@
       return {
         kind,
         about,
+        key: this.key,
         since,
+        running: this.running,
         audience: delays.length + waiting.size,
         superseded: superseded.length,
         missed: [...superseded, ...waiting],
         delays,
         receivers,
         senders: this.senders,
+        excluded: this.excluded,
+        otherReceipts: this.otherReceipts,
         hops
       };
     }
@@ -3185,11 +3289,11 @@
     kernel.until(() => tracker.isComplete, MAX_ROUNDS * ROUND_MS, ROUND_MS);
     const { mode } = options;
     const rounds = `${tracker.isComplete ? "" : "not done after "}${Math.ceil(kernel.now / ROUND_MS)}`;
-    const messages = kernel.hosts.reduce((sum, { packetsSent }) => sum + packetsSent, 0);
+    const messages2 = kernel.hosts.reduce((sum, { packetsSent }) => sum + packetsSent, 0);
     const colour = `var(--series-${EPIDEMIC_MODES.indexOf(mode)})`;
     return {
       spread: layOutSpread(mode, colour, tracker.result),
-      summary: `${mode}: ${rounds} rounds, ${messages} messages.`
+      summary: `${mode}: ${rounds} rounds, ${messages2} messages.`
     };
   }
   function createFigure(into) {

@@ -22,6 +22,8 @@ import { renderPlotCard, renderReportHtml } from '../report/html.ts'
 import { modelCluster } from './model.ts'
 
 const SEEDS = Array.from({ length: 10 }, (_, i) => i + 1)
+const NO_CPU_TIME =
+  'The model has no CPU time, so real agents are slower where round trips are short.'
 const MEASURED = { label: 'measured', colour: palette.ours, shape: 'circle' } as const
 const SIMULATED = { label: 'simulated', colour: palette.ablated, shape: 'square' } as const
 
@@ -34,6 +36,8 @@ export async function writeConvergenceReport(
   const members = probes.flatMap((probe) => probe.members)
   if (members.length === 0)
     throw new CommandFailure('No member was measured, so there is no report.')
+  const measuredAt = `${new Date(context.wallTime()).toISOString().slice(0, 16).replace('T', ' ')} UTC`
+  const uncertainty = Math.max(...members.map((member) => member.uncertainty ?? 0))
   const measured = members
     .flatMap(({ millis }) => millis ?? [])
     .sort((a, b) => a - b)
@@ -62,15 +66,16 @@ export async function writeConvergenceReport(
   }
   const head = {
     title: 'Convergence',
+    source: `Measured by Murmuration at ${measuredAt}`,
     question: 'how fast does an update reach every member, in the real cluster and in its model?',
+    // The colour stands for this verdict, and not for the agreement with the model.
     answer: [
+      hasFailed
+        ? 'The cluster has not converged: a member is unreached or differs, or no majority agrees.'
+        : 'The cluster has converged.',
       `Half of the members had a probe ${describe(measured, 0.5)}, and in the simulation ${describe(simulated, 0.5)}.`,
       `All had it ${describe(measured, 1)}, and in the simulation ${describe(simulated, 1)}.`,
-      ...(hasFailed
-        ? [
-            'The cluster has not converged: a member is unreached or differs, or no majority agrees.',
-          ]
-        : []),
+      `A measured time can be wrong by up to ${formatMillis(uncertainty)}. ${NO_CPU_TIME}`,
     ],
     tone: hasFailed ? 'bad' : 'ok',
   } as const
@@ -91,7 +96,7 @@ function plotCurves(
   const channels = { x: 'ms', y: 'fraction' } as const
   return {
     title: 'Members that have the probe',
-    caption: 'The model has no CPU time, so real agents are slower where round trips are short.',
+    caption: '',
     chart: {
       label: 'Fraction of members reached, by time since the probe',
       area: 260,

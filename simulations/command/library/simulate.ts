@@ -192,10 +192,7 @@ function summarizeGroup(
   finished: readonly FinishedRun[],
 ): SweepGroup {
   const tally = new GroupTally(protocol.name, {}, [], { own: protocol.variant.own })
-  for (const [run, { summary, series }] of finished.entries()) {
-    tally.add(summary)
-    for (const line of series) tally.addSeriesLine(run, line)
-  }
+  for (const { summary, series } of finished) tally.add(summary, series)
   const { spreads: measures, informed, unfinished, own } = tally.group
   const runs = finished.map(({ result }) => result)
   return {

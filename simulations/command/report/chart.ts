@@ -41,6 +41,8 @@ export function renderChart(chart: Chart, width: number, conditions?: string): s
   const { label, x, marks = [], legend = [], note, warning, marginRight = MARGIN_RIGHT_PX } = chart
   const area = layOutArea(chart, width)
   const footer = new Footer(width, area.marginLeft)
+  const xAxis = chart.drawXAxis?.(width)
+  footer.height += Math.max(0, (xAxis?.labelHeight ?? 0) - LINE_HEIGHT_PX / 2)
   footer.addText(labelAxis(x), palette.text, 'middle')
   footer.addLegend(legend)
   footer.addText(warning, palette.fault)
@@ -68,7 +70,7 @@ export function renderChart(chart: Chart, width: number, conditions?: string): s
     },
     x: { ...x, label: null },
     y: { labelArrow: 'none', ...area.y, ...(yLabel.length > 0 && { label: yLabel.join('\n') }) },
-    marks: [chart.drawXAxis?.(width), ...marks, ...area.marks, ...footer.marks],
+    marks: [xAxis?.mark, ...marks, ...area.marks, ...footer.marks],
   })
   // A standalone SVG file needs the namespace, unlike inline SVG.
   return String(Reflect.get(Object(drawn), 'outerHTML'))

@@ -33,13 +33,14 @@ export function plotDetectionTimes(results: readonly VariantResult[]): Drawing |
       ? `${name} ${UNFINISHED}, reaching ${formatMeasureValue(coverage, 'percent')} of the nodes.`
       : [],
   )
+  const isSampled = rows.some(({ delays }) => delays.length > MAX_TICKS_PER_ROW)
   const chart = {
     label: 'Crash detection time by protocol',
     area: rows.map(({ name }) => name),
     marginRight: 56,
     x: { label: 'seconds since the crash', grid: true, domain: [0, longest * 1.04] },
     marks: createMarks(detected),
-    note: 'Tick: one survivor. Marker: half of them. Number: the last.',
+    note: `Tick: one survivor${isSampled ? `, for at most ${MAX_TICKS_PER_ROW} in a row` : ''}. Marker: half of them. Number: the last.`,
     warning: unfinished.join(' '),
   }
   return {

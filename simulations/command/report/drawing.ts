@@ -21,6 +21,12 @@ export interface Axis extends Plot.ScaleOptions {
   readonly spacing?: Spacing
 }
 
+export interface DrawnAxis {
+  readonly mark: Plot.Markish
+  /** Set if the labels stand upright, and so take more than a line. */
+  readonly labelHeight?: number
+}
+
 /** A plot without its size and margins, so that it can be laid out for any width. */
 export interface Chart extends Pick<Plot.PlotOptions, 'marks' | 'marginRight'> {
   readonly x?: Axis
@@ -30,7 +36,7 @@ export interface Chart extends Pick<Plot.PlotOptions, 'marks' | 'marginRight'> {
   /** The height of the area within the axes, or the names of the rows that it consists of. */
   readonly area: number | readonly string[]
   /** Replaces the default x axis by one whose labels fit a plot of this width. */
-  readonly drawXAxis?: (width: number) => Plot.Markish
+  readonly drawXAxis?: (width: number) => DrawnAxis
   /** Lays out that axis anew. Returns undefined if its values do not allow the spacing. */
   readonly respaceX?: (spacing: Spacing) => Pick<Chart, 'x' | 'drawXAxis' | 'marks'> | undefined
   /** Whether the marks end at the axes. */

@@ -1,16 +1,29 @@
-/** Gives a chart the labels, ranges and scales that the user has chosen for `--figure`. */
+/** Gives a chart the labels, ranges and scales that the user has chosen for the main plot. */
 import * as Plot from '@observablehq/plot'
+import { escapeText } from '../../../src/base/text/escape-text.ts'
 import { formatCount } from '../../../src/base/text/quantity.ts'
 import { usageError } from '../../../src/cli/failure.ts'
 import type { AxisRange, AxisScale, FigureOptions } from '../options.ts'
 import { createDocument } from './chart.ts'
-import type { Chart } from './drawing.ts'
+import type { Chart, Drawing } from './drawing.ts'
 
 type Axis = 'x' | 'y'
 
 const CUT_OFF_NOTE = 'What lies outside the axes is cut off.'
 /** Keeps a marker whole at either end of a range. */
 const INSET_PX = 6
+
+/** The first plot of a report is the one that `--figure` writes. Its card always needs a title. */
+export function labelFirstPlot(
+  [first, ...others]: readonly Drawing[],
+  options: FigureOptions,
+): Drawing[] {
+  if (first === undefined) return []
+  const { chart, warnings } = applyFigureOptions(first.chart, options)
+  const caption = [first.caption, ...warnings].join(' ').trim()
+  const title = escapeText(options.title ?? '') || first.title
+  return [{ ...first, title, caption, chart }, ...others]
+}
 
 /**
  * @returns the warnings too, which name what has no effect, and what a range hides

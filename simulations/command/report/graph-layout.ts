@@ -5,8 +5,8 @@ import type { Scenario } from '../../engine/scenario.ts'
 import type { Spread } from './spread-player.ts'
 
 /** A larger graph is drawn as the tree of who told whom. */
-const MAX_NODES = 400
-const MAX_EDGES = 1000
+export const MAX_DRAWN_NODES = 400
+export const MAX_DRAWN_EDGES = 1000
 
 interface Point {
   readonly x: number
@@ -21,9 +21,9 @@ export interface GraphDrawing {
 /** Returns undefined if the scenario has no graph, or a large one. */
 export function drawGraph(scenario: Scenario, seed: number): GraphDrawing | undefined {
   const { nodes, graph } = scenario
-  if (graph === undefined || nodes.length > MAX_NODES) return undefined
+  if (graph === undefined || nodes.length > MAX_DRAWN_NODES) return undefined
   const built = new Graph(graph, nodes.length, seed)
-  const points = placeNodes(graph, nodes.length).map(({ x, y }) => ({
+  const points = placeNodes(graph, built, nodes.length).map(({ x, y }) => ({
     x: Number(x.toFixed(3)),
     y: Number(y.toFixed(3)),
   }))
@@ -34,21 +34,16 @@ export function drawGraph(scenario: Scenario, seed: number): GraphDrawing | unde
         [at(points, one).x, at(points, one).y, at(points, other).x, at(points, other).y] as const,
     )
   const positions = new Map(nodes.map(({ name }, index) => [name, at(points, index)]))
-  return edges.length > MAX_EDGES ? undefined : { positions, edges }
+  return edges.length > MAX_DRAWN_EDGES ? undefined : { positions, edges }
 }
 
-/** Moves the nodes of a spread to their places, and adds those that it lacks. */
 export function placeOnGraph(spread: Spread, { positions, edges }: GraphDrawing): Spread {
-  const placed = spread.nodes.map((node) => ({ ...node, ...positions.get(node.name) }))
-  const shown = new Set(placed.map(({ name }) => name))
-  const others = [...positions]
-    .filter(([name]) => !shown.has(name))
-    .map(([name, position]) => ({ name, ...position, time: null, toldBy: null }))
-  return { ...spread, nodes: [...placed, ...others], edges, rings: [] }
+  const nodes = spread.nodes.map((node) => ({ ...node, ...positions.get(node.name) }))
+  return { ...spread, nodes, edges, rings: [] }
 }
 
 /** The coordinates are from -1 to 1. A graph without a shape of its own lies on a circle. */
-function placeNodes(graph: PlannedGraph, size: number): Point[] {
+function placeNodes(graph: PlannedGraph, built: Graph, size: number): Point[] {
   const indexes = Array.from({ length: size }, (_, index) => index)
   const spread = (index: number, count: number): number => (2 * index + 1) / count - 1
   if (graph.kind === 'grid') {
@@ -67,9 +62,22 @@ function placeNodes(graph: PlannedGraph, size: number): Point[] {
       level.map((_, i) => ({ x: spread(i, level.length), y: spread(depth, levels.length) })),
     )
   }
+  const ranks = rankDepthFirst(built, size)
   return indexes.map((i) => {
-    const angle = (2 * Math.PI * i) / size
+    const angle = (2 * Math.PI * (ranks.get(i) ?? 0)) / size
     // oxlint-disable-next-line murmur/same-everywhere -- rounding removes the digits that may differ
     return { x: Math.sin(angle), y: -Math.cos(angle) }
   })
+}
+
+/** Keeps the nodes of each component together, and most nodes beside a neighbour. */
+function rankDepthFirst(graph: Graph, size: number): Map<number, number> {
+  const ranks = new Map<number, number>()
+  const visit = (node: number): void => {
+    if (ranks.has(node)) return
+    ranks.set(node, ranks.size)
+    for (const neighbour of graph.listNeighbours(node).toSorted((a, b) => a - b)) visit(neighbour)
+  }
+  for (let node = 0; node < size; node++) visit(node)
+  return ranks
 }

@@ -15,11 +15,19 @@ export interface ReportHead {
   /** The question that the simulation answers. */
   readonly question: string
   readonly tone: Tone
+  /** What the page reports on; a simulation by default. */
+  readonly source?: string
 }
 
 /** Returns a self-contained page. */
 export function renderReportHtml(
-  { title, answer: [heading = '', ...details], question, tone }: ReportHead,
+  {
+    title,
+    answer: [heading = '', ...details],
+    question,
+    tone,
+    source = 'A simulation by Murmuration',
+  }: ReportHead,
   sections: readonly string[],
 ): string {
   const style = `
@@ -55,7 +63,7 @@ export function renderReportHtml(
     border: 1px solid var(--line); border-radius: 8px; padding: 4px 12px; max-width: 100% }
 `
   const body = `<header class="card headline ${tone}">
-<p class="soft">A simulation by Murmuration: ${escapeXml(question)}</p>
+<p class="soft">${escapeXml(source)}: ${escapeXml(question)}</p>
 <h1>${renderSentence(heading)}</h1>
 ${details.map((text) => `<p>${renderSentence(text)}</p>`).join('')}
 </header>

@@ -11,8 +11,13 @@ import type { Chart, Drawing } from './drawing.ts'
 
 /** The first of these kinds of update that the run has is plotted. */
 const PLOTTED_UPDATES = [
-  { kind: 'fact', measure: 'factLastMs', title: 'Nodes that have the update' },
-  { kind: 'arrival', measure: 'arrivalLastMs', title: 'Nodes that know of a join' },
+  {
+    kind: 'fact',
+    measure: 'factLastMs',
+    title: 'Nodes that have the update',
+    noun: 'publications',
+  },
+  { kind: 'arrival', measure: 'arrivalLastMs', title: 'Nodes that know of a join', noun: 'joins' },
 ] as const
 /** A logarithmic axis cannot start at 0. */
 const AXIS_MIN_MS = 0.2
@@ -27,7 +32,10 @@ export function plotPropagation(
     ),
   )
   if (plotted === undefined) return undefined
-  const { kind, measure, title } = plotted
+  const { kind, measure, title, noun } = plotted
+  const count = at(results, 0).measured.recorded.propagations.filter(
+    (each) => each.kind === kind,
+  ).length
   const curves = styleResults(selectApplicable(results, measure)).map(({ measured, ...entry }) => ({
     ...entry,
     samples: computeCoverageCurve(
@@ -63,7 +71,7 @@ export function plotPropagation(
       ]),
     ],
     legend: curves,
-    note: `Solid: measured.${theory ? ` Dashed: ${theory.name}.` : ''}`,
+    note: `Solid: measured${count > 1 ? `, over all ${count} ${noun}` : ''}.${theory ? ` Dashed: ${theory.name}.` : ''}`,
   }
   return {
     title,

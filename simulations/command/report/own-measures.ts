@@ -19,7 +19,7 @@ export function plotOwnMeasures(results: readonly VariantResult[]): Drawing[] {
   const groups = results.flatMap(({ variant: { name, own }, measured }) => {
     if (own === undefined) return []
     const tally = new GroupTally(name, {}, [], { own })
-    for (const line of toSeriesLines(measured.recorded)) tally.addSeriesLine(0, line)
+    tally.add({}, toSeriesLines(measured.recorded))
     return tally.group
   })
   const names = new Set(groups.flatMap(({ own = {} }) => Object.keys(own)))

@@ -16,15 +16,17 @@ import {
   isUnfinished,
 } from '../../scenarios/measures/labels.ts'
 import { limitToCommonSpan, type CommonSpan } from '../common-span.ts'
-import { describeAnswer, describeDataLoss } from '../conclusion.ts'
+import { describeAnswer, describeDataLoss, describePublications } from '../conclusion.ts'
 import { listChangedSettings } from '../../engine/scenario.ts'
 import { describeRunConditions } from '../conditions.ts'
+import type { FigureOptions } from '../options.ts'
 import type { SimulateJson } from '../outcome.ts'
 import { formatParameterValue, getParameterLabel } from '../parameters.ts'
 import type { SimulationPlan } from '../plan.ts'
 import { listWarnings, type VariantResult } from '../run-plan.ts'
 import { formatViolationCount, MAX_PRINTED_VIOLATIONS } from '../summary-table.ts'
 import { createPlots } from './drawings.ts'
+import { labelFirstPlot } from './figure-options.ts'
 import {
   renderPlotCard,
   renderConditions,
@@ -40,6 +42,7 @@ export function renderReport(
   plan: SimulationPlan,
   results: readonly VariantResult[],
   outcome: SimulateJson,
+  options: FigureOptions = {},
 ): string {
   const { name } = plan.scenario
   const conditions = describeRunConditions(plan)
@@ -47,6 +50,9 @@ export function renderReport(
   const otherMeasures = Object.keys(measureDeclarations).filter(
     (key) => ring === undefined || !plan.measures.includes(key),
   )
+  const covered = describePublications(plan.scenario)
+    .map((text) => `<p class="soft">${text}</p>`)
+    .join('')
   const head = {
     title: `${name}, ${outcome.nodes} nodes, seed ${plan.seed}`,
     question: plan.question,
@@ -54,13 +60,15 @@ export function renderReport(
   }
   return renderReportHtml(head, [
     renderViolations(outcome),
-    renderComparison(limitToCommonSpan(results), conditions),
+    renderComparison(limitToCommonSpan(results), conditions, covered),
     renderReplay(plan, results),
     ring === undefined ? '' : renderCard('Results', renderMeasureTable(results, plan.measures)),
     renderInputs(plan.inputs),
     renderRunDetails(plan, results, outcome),
-    ...createPlots(plan, results).map((each) => renderPlotCard(each, conditions)),
-    renderCard('Figures', renderMeasureTable(results, otherMeasures)),
+    ...labelFirstPlot(createPlots(plan, results), options).map((each) =>
+      renderPlotCard(each, conditions),
+    ),
+    renderCard('Figures', renderMeasureTable(results, otherMeasures) + covered),
     renderSettings(plan),
   ])
 }
@@ -127,7 +135,11 @@ function renderMeasureTable(results: readonly VariantResult[], keys: readonly st
   return `<table>${rows.join('')}</table>`
 }
 
-function renderComparison({ results, note }: CommonSpan, conditions: string): string {
+function renderComparison(
+  { results, note }: CommonSpan,
+  conditions: string,
+  covered: string,
+): string {
   if (results.length < 2) return ''
   const own = collectOwnMeasures(results.map(({ variant }) => variant))
   const columns = [
@@ -152,7 +164,7 @@ function renderComparison({ results, note }: CommonSpan, conditions: string): st
   const table = `<table><tr><th></th>${head}</tr>${rows.join('')}</table>`
   return renderCard(
     'Comparison with other protocols',
-    `${renderConditions(conditions)}<div class="wide stacked" tabindex="0">${table}</div>` +
+    `${renderConditions(conditions)}<div class="wide stacked" tabindex="0">${table}</div>${covered}` +
       (note === undefined ? '' : `<p class="soft">${escapeXml(note)}</p>`),
   )
 }

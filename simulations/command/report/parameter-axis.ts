@@ -1,19 +1,20 @@
 /**
  * The x axis of a swept parameter. It labels every value, and leaves its scale if only that makes the
- * labels fit. Of very many values, it labels those that are far enough apart.
+ * labels fit. Of very many values, an axis that is to scale labels those that are far enough apart.
  */
 import * as Plot from '@observablehq/plot'
 import { ln } from '../../../src/base/math.ts'
 import { isQuantityUnit } from '../../engine/units.ts'
 import { formatParameterValue, getParameterLabel, getParameterUnit } from '../parameters.ts'
 import { measureText, WIDE_PLOT_PX } from './chart.ts'
-import type { Axis, Spacing } from './drawing.ts'
+import type { Axis, DrawnAxis, Spacing } from './drawing.ts'
 
 /** The axis is logarithmic if its largest value is at least this many times the smallest. */
 const LOG_AXIS_RATIO = 8
 /** What the margins and insets take of a plot's width. */
 const MARGINS_PX = 116
 const LABEL_GAP_PX = 8
+const UPRIGHT_FONT_PX = 12
 
 interface Tick {
   /** The bare value. */
@@ -28,7 +29,7 @@ export interface ParameterAxis {
   readonly spacings: readonly Spacing[]
   readonly getPosition: (value: string) => number
   /** @param width that of the whole plot */
-  readonly draw: (width: number) => Plot.Markish
+  readonly draw: (width: number) => DrawnAxis
 }
 
 /**
@@ -63,8 +64,18 @@ export function createParameterAxis(
       ? ['linear', ...(toNumber(sorted[0]) > 0 ? (['logarithmic'] as const) : [])]
       : [],
     getPosition: (value) => ticks.find((tick) => tick.value === value)?.position ?? NaN,
-    draw: (width) =>
-      Plot.axisX(selectReadable(ticks, width), { x: 'position', text: 'text', label: null }),
+    draw: (width) => {
+      const readable = selectReadable(ticks, width)
+      const channels = { x: 'position', text: 'text', label: null }
+      if (spacing !== 'not to scale' || readable.length === ticks.length)
+        return { mark: Plot.axisX(readable, channels) }
+      // Without a scale, the value of an unlabelled point cannot be inferred.
+      const fontSize = Math.min(UPRIGHT_FONT_PX, Math.floor((width - MARGINS_PX) / ticks.length))
+      return {
+        mark: Plot.axisX(ticks, { ...channels, tickRotate: -90, fontSize }),
+        labelHeight: Math.max(...ticks.map(({ text }) => measureText(text))),
+      }
+    },
   }
 }
 

@@ -5,17 +5,15 @@
  * use only each other and what browsers provide, and each must be listed in `createPlayerScript`.
  */
 
+import type { StateChange } from '../../scenarios/measures/node-states.ts'
+
 export interface SpreadNode {
   readonly name: string
   /** The position within the unit circle. */
   readonly x: number
   readonly y: number
-  /** The milliseconds until it knew; null if it never did. */
-  readonly time: number | null
-  /** The index of the node that told it, if one did. */
-  readonly toldBy: number | null
-  /** The milliseconds until it stopped, and so no longer counts; 0 if it did not run at first. */
-  readonly downAt?: number
+  /** In order, from the time of the update on. */
+  readonly states: readonly StateChange[]
 }
 
 /** The spread of one update under one protocol. */
@@ -24,6 +22,8 @@ export interface Spread {
   readonly colour: string
   /** The update is about the first node. */
   readonly nodes: readonly SpreadNode[]
+  /** The receipts that the measures count. Absent if counting the nodes that know gives the same. */
+  readonly coverage?: { readonly due: number; readonly delays: readonly number[] }
   /** The radius of each hop. */
   readonly rings: readonly number[]
   /** The ends of each edge, if the nodes lie on their graph. */
@@ -62,6 +62,7 @@ export function createPlayerScript(): string {
     renderSpreads,
     renderTree,
     describeSpread,
+    describeCoverage,
     formatClock,
     toXmlText,
   ]
@@ -101,7 +102,9 @@ export function createSpreadPlayer({ picture, button, slider }: PlayerElements):
         from <= now && now < until ? markup : '',
       )
       slider.value = String(frame)
-      const states = spreads.map((spread) => `${spread.title}: ${describeSpread(spread, now)}`)
+      const states = spreads.map((spread) =>
+        `${spread.title}: ${describeSpread(spread, now)} ${describeCoverage(spread, now)}`.trim(),
+      )
       slider.setAttribute('aria-valuetext', [formatClock(now), ...states].join('; '))
     },
   }
@@ -116,20 +119,26 @@ export function createSpreadPlayer({ picture, button, slider }: PlayerElements):
 /**
  * Returns the times of the frames, which all spreads share. An update may reach most nodes in a
  * hundredth of its time, so there are frames both at even intervals and after every few receipts.
+ * Further ones show the stops and starts.
  */
 export function listFrameTimes(spreads: readonly Spread[]): number[] {
   const steps = 30
-  const times = spreads.flatMap(({ nodes }) => {
-    const latestFirst = nodes.flatMap(({ time }) => time ?? []).sort((a, b) => b - a)
-    return latestFirst.filter((_, i) => i % Math.ceil(latestFirst.length / steps) === 0)
-  })
-  // The measures leave out a node that stops before it knows, so the replay lasts until then.
-  const stops = spreads.flatMap(({ nodes }) =>
-    nodes.flatMap(({ time, downAt }) => (time === null ? (downAt ?? []) : [])),
-  )
-  const end = Math.max(0, ...times, ...stops)
-  times.push(end)
-  for (let step = 0; step < steps; step++) times.push((end * step) / steps)
+  const pickTimes = ({ nodes }: Spread, ofReceipts: boolean): number[] => {
+    const latestFirst = nodes
+      .flatMap(({ states }) =>
+        states.filter(({ ms, state }) =>
+          ofReceipts ? state === 'knows' : state !== 'knows' && ms > 0,
+        ),
+      )
+      .map(({ ms }) => ms)
+      .sort((a, b) => b - a)
+    const times = ofReceipts ? latestFirst : [...new Set(latestFirst)]
+    return times.filter((_, i) => i % Math.ceil(times.length / steps) === 0)
+  }
+  const times = spreads.flatMap((spread) => pickTimes(spread, true))
+  const lastReceipt = Math.max(0, ...times)
+  times.push(...spreads.flatMap((spread) => pickTimes(spread, false)))
+  for (let step = 0; step < steps; step++) times.push((lastReceipt * step) / steps)
   return [...new Set(times)].sort((a, b) => a - b)
 }
 
@@ -144,18 +153,25 @@ export function renderSpreads(
   timed: TimedRenderer,
 ): string {
   const panelWidth = 340
-  const panelHeight = 372
+  const panelHeight = spreads.some(({ coverage }) => coverage) ? 396 : 372
   const clockHeight = 30
   const width = panelWidth * columns
-  const hasCrosses = spreads.some(({ nodes }) => nodes.some(({ downAt }) => downAt !== undefined))
+  const [hasCrosses, hasUnconcerned] = ['down', 'unconcerned'].map((shown) =>
+    spreads.some(({ nodes }) =>
+      nodes.some(({ states }) => states.some(({ state }) => state === shown)),
+    ),
+  )
   const legendTop = clockHeight + panelHeight * Math.ceil(spreads.length / columns)
-  const height = legendTop + (hasCrosses ? 44 : 24)
+  const height = legendTop + (hasCrosses || hasUnconcerned ? 44 : 24)
   const panels = spreads.map((spread, i) => {
     const x = panelWidth * ((i % columns) + 0.5)
     const y = clockHeight + panelHeight * Math.floor(i / columns)
     const counts = times.map((now, frame) =>
       timed(
-        `<text y="34">${describeSpread(spread, now)}</text>`,
+        `<text y="34">${describeSpread(spread, now)}</text>` +
+          (spread.coverage
+            ? `<text y="386" font-size="13">${describeCoverage(spread, now)}</text>`
+            : ''),
         now,
         times[frame + 1] ?? Infinity,
       ),
@@ -178,7 +194,10 @@ export function renderSpreads(
     '<circle cx="78" r="4" fill="none" stroke="currentColor"/><text x="88" y="4">does not</text>' +
     '<path d="M162 0h18" stroke="currentColor"/><text x="186" y="4">who told whom</text>' +
     (hasCrosses
-      ? '<path d="M0 16l8 8m-8 0l8-8" stroke="currentColor"/><text x="14" y="24">has stopped</text>'
+      ? '<path d="M0 16l8 8m-8 0l8-8" stroke="currentColor"/><text x="14" y="24">does not run</text>'
+      : '') +
+    (hasUnconcerned
+      ? '<circle cx="166" cy="20" r="4" opacity=".25"/><text x="186" y="24">is not concerned</text>'
       : '') +
     '</g>'
   return (
@@ -199,20 +218,29 @@ function renderTree({ colour, nodes, rings, edges = [] }: Spread, timed: TimedRe
       `<path d="M${ends.map((end) => (end * radius).toFixed(1)).join(' ')}" stroke-opacity=".25"/>`,
   )
   const informed: string[] = []
-  for (const [i, { name, time, toldBy, downAt = Infinity }] of nodes.entries()) {
+  const pointsByName = new Map(nodes.map(({ name }, i) => [name, points[i]?.join(' ')]))
+  for (const [i, { name, states }] of nodes.entries()) {
     const [x, y] = points[i] ?? []
-    const tooltip = `<title>${toXmlText(name)}${time === null ? '' : `, ${formatClock(time)}`}</title>`
     const dot = `<circle cx="${x}" cy="${y}" r="${size}"`
     const arm = i === 0 ? 6 : Number(size)
-    const cross = `<path d="M${x} ${y}m-${arm}-${arm}l${2 * arm} ${2 * arm}m-${2 * arm} 0l${2 * arm}-${2 * arm}" stroke-width="${arm / 2}" class="down">${tooltip}</path>`
-    const ring = time === null ? `${dot} pointer-events="all">${tooltip}</circle>` : `${dot}/>`
-    if (downAt === Infinity) waiting.push(ring)
-    else if (downAt === 0) waiting.push(cross)
-    else waiting.push(timed(ring, 0, downAt), timed(cross, downAt, Infinity))
-    if (time === null) continue
-    const line = toldBy === null ? '' : `<path d="M${points[toldBy]?.join(' ')} ${x} ${y}"/>`
-    informed.push(timed(`${line}${dot} class="knows">${tooltip}</circle>`, time, downAt))
-    if (downAt < Infinity) informed.push(timed(line, downAt, Infinity))
+    for (const [j, { ms, state, sender }] of states.entries()) {
+      const until = states[j + 1]?.ms ?? Infinity
+      const tooltip = `<title>${toXmlText(name)}${state === 'knows' ? `, ${formatClock(ms)}` : ''}</title>`
+      const marks = {
+        knows: `${dot} class="knows">${tooltip}</circle>`,
+        lacks: `${dot} pointer-events="all">${tooltip}</circle>`,
+        unconcerned: `${dot} fill="currentColor" stroke="none" opacity=".25">${tooltip}</circle>`,
+        down: `<path d="M${x} ${y}m-${arm}-${arm}l${2 * arm} ${2 * arm}m-${2 * arm} 0l${2 * arm}-${2 * arm}" stroke-width="${arm / 2}" class="down">${tooltip}</path>`,
+      }
+      const line = sender === undefined ? '' : `<path d="M${pointsByName.get(sender)} ${x} ${y}"/>`
+      if (state === 'knows') informed.push(timed(line + marks.knows, ms, until))
+      // The line still shows how the update reached those that this node told.
+      if (state === 'knows' && until < Infinity) informed.push(timed(line, until, Infinity))
+      // A dot covers its ring, which then needs no timing.
+      const isCovered = state === 'lacks' && states.length === 2 && states[1]?.state === 'knows'
+      if (isCovered) waiting.push(`${dot}/>`)
+      else if (state !== 'knows') waiting.push(timed(marks[state], ms, until))
+    }
   }
   return (
     `<g fill="none" stroke="currentColor"><g stroke-opacity=".1">${hops.join('')}</g>` +
@@ -221,13 +249,22 @@ function renderTree({ colour, nodes, rings, edges = [] }: Spread, timed: TimedRe
   )
 }
 
-function describeSpread({ nodes }: Spread, now: number): string {
-  const alive = nodes.filter(({ downAt = Infinity }) => downAt > now)
-  const times = alive.map(({ time }) => time ?? Infinity)
-  const count = times.filter((time) => time <= now).length
+function describeSpread({ nodes, coverage }: Spread, now: number): string {
+  const present = nodes.flatMap(({ states }) => states.findLast(({ ms }) => ms <= now) ?? [])
+  const times = present.flatMap(({ ms, state }) => (state === 'knows' ? ms : []))
+  const count = times.length + present.filter(({ state }) => state === 'lacks').length
+  if (coverage) return `${times.length} of ${count} that run know`
   const completion =
-    count > 0 && count === alive.length ? ` after ${formatClock(Math.max(...times))}` : ''
-  return `${count} of ${alive.length} know${completion}`
+    count > 0 && times.length === count ? ` after ${formatClock(Math.max(...times))}` : ''
+  return `${times.length} of ${count} know${completion}`
+}
+
+function describeCoverage({ coverage }: Spread, now: number): string {
+  if (coverage === undefined) return ''
+  const { due, delays } = coverage
+  const count = delays.filter((delay) => delay <= now).length
+  const completion = count > 0 && count === due ? ` after ${formatClock(delays.at(-1) ?? 0)}` : ''
+  return `coverage: ${count} of ${due} due receipts${completion}`
 }
 
 function formatClock(ms: number): string {

@@ -1,5 +1,6 @@
 /** Plots the mean fraction of informed nodes over time, beside each protocol's model. */
 import * as Plot from '@observablehq/plot'
+import { at } from '../../../src/base/assert.ts'
 import type { InformedSample } from '../../scenarios/measures/informed.ts'
 import type { Theory } from '../../scenarios/measures/theory.ts'
 import { formatParameter } from '../parameters.ts'
@@ -20,34 +21,38 @@ interface TimeRange {
 }
 
 /**
- * Draws one curve per group of runs. Time takes the x axis, so if several parameters or
- * protocols vary, the first parameter is fixed at its last value.
- *
- * @returns undefined if no run had a metadata update
+ * Draws one curve per group of runs. Time takes the x axis, so if several parameters or protocols
+ * vary, each value of the first parameter gets a plot of its own, the last value first.
  */
 export function plotInformed(
   allGroups: readonly RunGroup[],
   parameters: readonly string[],
   getTheory: TheoryLookup,
-): Drawing | undefined {
+): Drawing[] {
   const measured = allGroups.filter(({ informed }) => informed.length > 0)
-  const last = measured.at(-1)
-  if (last === undefined) return undefined
-  const hasProtocols = measured.some(({ protocol }) => protocol !== last.protocol)
+  const hasProtocols = new Set(measured.map(({ protocol }) => protocol)).size > 1
   const fixed = parameters.length > 1 || hasProtocols ? parameters.slice(0, 1) : []
-  const groups = measured.filter(({ varied }) =>
-    fixed.every((name) => varied[name] === last.varied[name]),
+  const plots = Map.groupBy(measured, ({ varied }) =>
+    fixed.map((name) => formatParameter(name, varied[name] ?? '')).join(),
   )
-  const curves = groupIntoCurves(groups, parameters.slice(fixed.length))
+  return [...plots]
+    .map(([value, groups]) => plotCurves(groups, value, parameters.slice(fixed.length), getTheory))
+    .toReversed()
+}
+
+/** @param value that of the parameter which is fixed for this plot, with its name; '' if none is */
+function plotCurves(
+  groups: readonly RunGroup[],
+  value: string,
+  parameters: readonly string[],
+  getTheory: TheoryLookup,
+): Drawing {
+  const curves = groupIntoCurves(groups, parameters)
   const range = computeTimeRange(groups)
-  const title = [
-    'Nodes that have the update',
-    ...fixed.map((name) => formatParameter(name, last.varied[name] ?? '')),
-  ].join(', ')
+  const title = `Nodes that have the update${value && `, ${value}`}`
+  const { runs } = at(groups, groups.length - 1)
   const runsLegend =
-    last.runs === 1
-      ? 'One run each'
-      : `Mean of ${last.runs} runs; shaded: its 95 % confidence interval`
+    runs === 1 ? 'One run each' : `Mean of ${runs} runs; shaded: its 95 % confidence interval`
   const models = [...new Set(groups.flatMap((group) => getTheory(group)?.name ?? []))]
   const modelLegend = models.length === 0 ? '' : `; dashed: ${models.join(', or ')}`
   const chart = {
@@ -65,7 +70,8 @@ export function plotInformed(
       }),
     ],
     legend: curves,
-    note: `${runsLegend}${modelLegend}.`,
+    // A user's title replaces the one that names the value.
+    note: `${runsLegend}${modelLegend}.${value && ` Only the runs with ${value}.`}`,
   }
   return {
     title,

@@ -8,6 +8,7 @@ import { escapeXml } from '../../../src/features/common/core/markup/svg.ts'
 import { DEFAULT_VARIANT } from '../../protocols/configurations.ts'
 import { formatMeasureValue } from '../../scenarios/measures/labels.ts'
 import { describeSweepConditions } from '../conditions.ts'
+import type { FigureOptions } from '../options.ts'
 import { formatParameterValue, getParameterLabel } from '../parameters.ts'
 import type { SimulationPlan } from '../plan.ts'
 import type { VariantResult } from '../run-plan.ts'
@@ -17,6 +18,7 @@ import {
   describeUnfinished,
   describeGroup,
   describeSweepAnswer,
+  describeSweepPublications,
   isEverNonZero,
   listMeasured,
   selectMeasures,
@@ -24,6 +26,7 @@ import {
   formatMeanCells,
 } from '../sweep/sweep-text.ts'
 import { describeResult, getGroupMeasure, type RunGroup } from '../sweep/tally.ts'
+import { labelFirstPlot } from './figure-options.ts'
 import {
   renderConditions,
   renderPlotCard,
@@ -49,6 +52,7 @@ export function renderSweepReport(
   sweep: Sweep,
   outcome: SweepOutcome,
   { warnings = [], results }: SweepDetails = {},
+  figureOptions: FigureOptions = {},
 ): string {
   const { command, seeds } = sweep
   const { groups, runs, failures } = outcome
@@ -78,10 +82,16 @@ export function renderSweepReport(
     renderCard('This sweep', renderFactList(facts, command)),
     renderInputs(plan.inputs),
     failed.length === 0 ? '' : renderCard('Failed runs', `<ul>${failed.join('')}</ul>`),
-    ...createSweepPlots(plan, sweep, groups).map((each) => renderPlotCard(each, conditions)),
+    ...labelFirstPlot(createSweepPlots(plan, sweep, groups), figureOptions).map((each) =>
+      renderPlotCard(each, conditions),
+    ),
     renderCard(
       'All measurements',
-      renderConditions(conditions) + groups.map(renderGroupTable).join(''),
+      renderConditions(conditions) +
+        describeSweepPublications(sweep)
+          .map((text) => `<p class="soft">${text}</p>`)
+          .join('') +
+        groups.map(renderGroupTable).join(''),
     ),
     results === undefined ? replay : '',
   ])

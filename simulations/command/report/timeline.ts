@@ -1,11 +1,12 @@
-/** Shared parts of the time-series plots: the time axis, and markers for faults. */
+/** Shared parts of the time-series plots: the time axis, and markers for the steps of a scenario. */
 import * as Plot from '@observablehq/plot'
 import { getFaultDuration, getPlannedEnd, type Scenario } from '../../engine/scenario.ts'
 import type { VariantResult } from '../run-plan.ts'
 import { palette } from './drawing.ts'
 
-/** More bands would cover the plot. */
-const MAX_FAULT_BANDS = 60
+/** More marks of one kind would cover the plot. */
+const MAX_MARKS_OF_A_KIND = 60
+const MAX_LABELLED_KINDS = 4
 
 /** The fraction of the time axis that a label may take. */
 const LABEL_WIDTH_FRACTION = 0.25
@@ -17,21 +18,40 @@ interface Band {
   readonly from: number
   readonly to: number
   readonly what: string
+  readonly isFault: boolean
 }
 
-/** Returns a band for each fault with a duration, and a line for each instantaneous one. */
+/** One for each step. Too many steps of one kind share a band, whose label counts them. */
+export function listBands({ steps }: Scenario): Band[] {
+  const bands = steps.map(({ at, fault }): Band => {
+    const what = fault.kind === 'intermittent stall' ? 'repeated pauses' : fault.kind
+    const isFault = fault.kind !== 'publish'
+    return { from: at / 1000, to: (at + getFaultDuration(fault)) / 1000, what, isFault }
+  })
+  return [...Map.groupBy(bands, ({ what }) => what).values()].flatMap((alike) => {
+    if (alike.length <= MAX_MARKS_OF_A_KIND) return alike
+    return alike.reduce((all, { from, to, what }) => ({
+      ...all,
+      from: Math.min(all.from, from),
+      to: Math.max(all.to, to),
+      what: `${alike.length} × ${what}`,
+    }))
+  })
+}
+
+/** Returns a band for each step with a duration, and a line for each instantaneous one. */
 export function createFaultMarks(scenario: Scenario): Plot.Markish[] {
-  const bands = scenario.steps
-    .map(({ at, fault }): Band => {
-      const what = fault.kind === 'intermittent stall' ? 'repeated pauses' : fault.kind
-      return { from: at / 1000, to: (at + getFaultDuration(fault)) / 1000, what }
-    })
-    .slice(0, MAX_FAULT_BANDS)
+  const bands = listBands(scenario)
   const seconds = getPlannedEnd(scenario) / 1000
   const periods = bands.filter(({ from, to }) => to > from)
   const instants = bands.filter(({ from, to }) => to === from)
   return [
-    Plot.rectX(periods, { x1: 'from', x2: 'to', fill: palette.fault, fillOpacity: 0.14 }),
+    ...[palette.fault, palette.muted].map((fill) =>
+      Plot.rectX(
+        periods.filter(({ isFault }) => isFault === (fill === palette.fault)),
+        { x1: 'from', x2: 'to', fill, fillOpacity: 0.14 },
+      ),
+    ),
     Plot.ruleX(instants, { x: 'from', stroke: palette.muted, strokeOpacity: 0.3 }),
     Plot.text(selectLabelledBands(bands, LABEL_WIDTH_FRACTION * seconds), {
       x: 'from',
@@ -48,20 +68,27 @@ export function createFaultMarks(scenario: Scenario): Plot.Markish[] {
 }
 
 /**
- * The bands that get a label: the first of each kind, at most four. Those that begin close together
- * share one, so that labels do not overlap.
+ * The bands that get a label: the first of each kind. Those that begin close together share one,
+ * so that labels do not overlap, and the last counts the kinds for which there is no room.
  *
  * @param minGap the time between two labels, in seconds
  */
 function selectLabelledBands(bands: readonly Band[], minGap: number): Band[] {
   const firsts = bands.filter((band) => bands.find(({ what }) => what === band.what) === band)
   const labelled: Band[] = []
-  for (const band of firsts.slice(0, 4).sort((one, other) => one.from - other.from)) {
+  for (const band of firsts
+    .slice(0, MAX_LABELLED_KINDS)
+    .sort((one, other) => one.from - other.from)) {
     const last = labelled.at(-1)
     if (last === undefined || band.from - last.from >= minGap) labelled.push(band)
     else labelled.splice(-1, 1, { ...last, what: `${last.what}, ${band.what}` })
   }
-  return labelled
+  const others = firsts.length - MAX_LABELLED_KINDS
+  return labelled.map((band) =>
+    others > 0 && band === labelled.at(-1)
+      ? { ...band, what: `${band.what} and ${others} more` }
+      : band,
+  )
 }
 
 /** Spans the whole run, so that all plots line up. */

@@ -9,6 +9,7 @@ import {
   type ProtocolVariant,
 } from '../../protocols/configurations.ts'
 import { CustomProtocolRun } from '../../scenarios/custom-run.ts'
+import { ProtocolError } from '../../protocols/custom/custom-node.ts'
 import { importProtocol } from '../../protocols/custom/import-protocol.ts'
 import { findRolesByTrial } from '../../scenarios/role-trials.ts'
 import {
@@ -23,7 +24,7 @@ import { cutLinksOffGraph } from '../../scenarios/sparse-links.ts'
 import { getPlannedEnd, MAX_UNSKIPPED_MS, type Scenario } from '../../engine/scenario.ts'
 import { swarmChecks } from '../../swarm/gossip/checks.ts'
 import { ChainCheck } from '../../swarm/ring/checkers/chain-check.ts'
-import { Transcript, type TranscriptFilter } from '../../swarm/transcript.ts'
+import { Transcript, type MessageListener, type TranscriptFilter } from '../../swarm/transcript.ts'
 import { WorkEstimate } from './work-estimate.ts'
 
 export interface RunTask {
@@ -38,6 +39,8 @@ export interface RunTask {
   readonly scope?: RunScope
   /** Selects the messages to return as text. */
   readonly transcript?: TranscriptFilter | undefined
+  /** Gets the messages in place of a transcript. Such a task cannot be sent to another thread. */
+  readonly listener?: MessageListener | undefined
 }
 
 export interface RunResult extends RunMeasurements {
@@ -114,7 +117,14 @@ export function findSecondRun<T extends Pick<RunTask, 'scenario' | 'scope'>>(
 ): T | undefined {
   if (!measuresDeadHost(task.scenario, task.scope)) return undefined
   const scenario = toDeadHostScenario(task.scenario)
-  return { ...task, scenario, scope: ['fall'], checked: false, transcript: undefined }
+  return {
+    ...task,
+    scenario,
+    scope: ['fall'],
+    checked: false,
+    transcript: undefined,
+    listener: undefined,
+  }
 }
 
 /**
@@ -125,7 +135,9 @@ export async function executeRun(task: RunTask, control: RunControl): Promise<Ru
   const second = findSecondRun(task)
   const work = new WorkEstimate(task.scenario, task.scope).total
   const share = work / (work + (second ? new WorkEstimate(second.scenario, second.scope).total : 0))
-  const result = await executeInSlices(task, control, (done) => share * done)
+  const result = await executeInSlices(task, control, (done) => share * done).catch(
+    nameModule(task),
+  )
   if (second === undefined || !result.complete || result.omitted?.includes('deadHostLastMs'))
     return result
   const { summary, complete } = await executeInSlices(
@@ -137,6 +149,20 @@ export async function executeRun(task: RunTask, control: RunControl): Promise<Ru
   return { ...result, complete, summary: { ...result.summary, ...added } }
 }
 
+/** A mistake that the simulator finds, such as an invalid effect, has a file but no line. */
+function nameModule({ implementation }: RunTask): (thrown: unknown) => never {
+  return (thrown) => {
+    const url = implementation && 'url' in implementation ? implementation.url : undefined
+    if (
+      url === undefined ||
+      !(thrown instanceof ProtocolError) ||
+      / at .*:\d+:\d+/.test(thrown.message)
+    )
+      throw thrown
+    throw new ProtocolError(`${thrown.message} (in ${url})`)
+  }
+}
+
 /**
  * Yields to the event loop between slices.
  * @param toProgress converts the completed fraction of this run to that of the task
@@ -146,13 +172,15 @@ async function executeInSlices(
   control: RunControl,
   toProgress: (done: number) => number,
 ): Promise<RunResult> {
-  const transcript = task.transcript && new Transcript(task.transcript)
+  const transcript =
+    task.transcript && new Transcript(task.transcript, task.implementation !== undefined)
   const estimate = new WorkEstimate(task.scenario, task.scope)
-  const run = await startRun(task, transcript, (fraction) =>
+  const run = await startRun(task, task.listener ?? transcript, (fraction) =>
     control.advance(toProgress(estimate.computeSetupProgress(fraction))),
   )
   while (!control.isStopped && run.step(Infinity, SLICE_EVENTS)) {
     control.advance(toProgress(estimate.computeProgress(run.now, run.steps)))
+    await task.listener?.drain?.()
     await nextTurn()
   }
   return { ...run.measured, transcript: transcript?.lines() ?? [] }
@@ -165,7 +193,7 @@ function listExtraChecks(scenario: Scenario): typeof swarmChecks {
 
 async function startRun(
   { scenario, seed, checked, implementation, scope }: RunTask,
-  transcript: Transcript | undefined,
+  transcript: MessageListener | undefined,
   onSetup: (fraction: number) => void,
 ): Promise<MeasurableRun> {
   if (implementation === undefined) {
@@ -185,12 +213,12 @@ async function startRun(
       implementation.builtIn,
     )
     const onlySpreads = !protocol.roles.includes('failures')
-    const options = { onSetup, scope, roles: protocol.roles, onlySpreads }
+    const options = { onSetup, transcript, scope, roles: protocol.roles, onlySpreads }
     const linked = onlySpreads ? scenario : cutLinksOffGraph(scenario, seed)
     return new CustomProtocolRun(linked, seed, { protocol, settings }, options)
   }
   const protocol =
     'module' in implementation ? implementation.module : await importProtocol(implementation.url)
-  const options = { onSetup, scope, roles: findRolesByTrial({ protocol, settings }) }
+  const options = { onSetup, transcript, scope, roles: findRolesByTrial({ protocol, settings }) }
   return new CustomProtocolRun(scenario, seed, { protocol, settings }, options)
 }

@@ -2,7 +2,8 @@
  * Stores a sweep's data in a folder, which sweeps on several hosts may use at once. The `RunStore`
  * keeps every run that any of them has finished. The tables are for tools such as pandas and R, and
  * belong to the sweep that started last: `runs.csv` and `runs.jsonl` have one line per run,
- * `series.csv` one per time-series value, and `summary.csv` one per measure and group of runs.
+ * `series.csv` one per time-series value, `updates.csv` one per publication, and `summary.csv` one
+ * per measure and group of runs.
  */
 import { existsSync } from 'node:fs'
 import { access, constants, mkdir, readFile, rm } from 'node:fs/promises'
@@ -12,17 +13,18 @@ import { CommandFailure } from '../../../src/cli/failure.ts'
 import { writeFileAtomically } from '../../../src/cli/text-files.ts'
 import { withFileLock } from '../../../src/features/common/cli/file-lock.ts'
 import { failToWrite } from '../output-files.ts'
-import { formatCsvLine, SERIES_COLUMNS, type SeriesLine } from '../series.ts'
+import { formatCsvLine, SERIES_COLUMNS } from '../series.ts'
 import { COMMAND_FILE, EARLIER_RELEASE_FOLDER, moveEarlierRelease } from './earlier-release.ts'
 import { listForeignFiles } from './foreign-files.ts'
-import { RunStore, STORE_FILE } from './run-store.ts'
+import { RunStore, STORE_FILE, type SavedRun } from './run-store.ts'
 import { TableFile } from './table-file.ts'
 import { toStatisticsColumns, type RunGroup } from './tally.ts'
+import { RUN_COLUMNS, UPDATE_COLUMNS } from './update-lines.ts'
 
 /** The data of one run; all runs of a sweep have the same columns. */
 export type RunRow = Readonly<Record<string, string | number | boolean | null>>
 
-const TABLE_FILES = ['series.csv', 'runs.csv', 'runs.jsonl', 'summary.csv'] as const
+const TABLE_FILES = ['series.csv', 'updates.csv', 'runs.csv', 'runs.jsonl', 'summary.csv'] as const
 
 export interface SweepIdentity {
   /** The sweep's command line. */
@@ -35,6 +37,7 @@ export interface SweepIdentity {
 
 interface GrowingTables {
   readonly series: TableFile
+  readonly updates: TableFile
   readonly runsCsv: TableFile
   readonly runsJson: TableFile
 }
@@ -82,16 +85,19 @@ export class DataFolder {
         runsCsv: await create('runs.csv', formatCsvLine(columns)),
         runsJson: await create('runs.jsonl', ''),
         series: await create('series.csv', formatCsvLine(['run', ...SERIES_COLUMNS])),
+        updates: await create('updates.csv', formatCsvLine([...RUN_COLUMNS, ...UPDATE_COLUMNS])),
       }
       return new DataFolder(path, columns, store, tables, wasMigrated)
     })
   }
 
   /** Writes the lines of the sweep's next run. */
-  async addRow(row: RunRow, series: readonly SeriesLine[]): Promise<void> {
+  async addRow(row: RunRow, { series, updates = [] }: SavedRun): Promise<void> {
     const { tables, columns } = this
     const lines = series.map((line) => formatCsvLine([row['run'] ?? null, ...line]))
     await tables.series.append(lines.join(''))
+    const run = RUN_COLUMNS.map((column) => row[column] ?? null)
+    await tables.updates.append(updates.map((line) => formatCsvLine([...run, ...line])).join(''))
     await tables.runsCsv.append(formatCsvLine(columns.map((column) => row[column] ?? null)))
     await tables.runsJson.append(`${JSON.stringify(row)}\n`)
   }
@@ -107,8 +113,8 @@ export class DataFolder {
   }
 
   async close(): Promise<void> {
-    const { series, runsCsv, runsJson } = this.tables
-    await Promise.all([series.close(), runsCsv.close(), runsJson.close()])
+    const { series, updates, runsCsv, runsJson } = this.tables
+    await Promise.all([series, updates, runsCsv, runsJson].map((table) => table.close()))
   }
 }
 
@@ -129,7 +135,8 @@ async function prepareFolder(path: string, command: string): Promise<boolean> {
     ![STORE_FILE, join(EARLIER_RELEASE_FOLDER, COMMAND_FILE)].some((file) =>
       existsSync(join(path, file)),
     )
-  const overwritten = isOfEarlierRelease ? [] : TABLE_FILES
+  // The tables of such a release are moved aside, but it had none of updates.
+  const overwritten = isOfEarlierRelease ? (['updates.csv'] as const) : TABLE_FILES
   const foreign = await listForeignFiles(path, overwritten)
   if (foreign.length > 0)
     throw new CommandFailure(

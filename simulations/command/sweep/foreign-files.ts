@@ -11,6 +11,7 @@ const SIGNATURES = {
   'runs.csv': /^run,scenario,protocol,seed,/,
   'runs.jsonl': /^\{"run":\d+,"scenario":/,
   'series.csv': /^run,measure,about,ms,value\r?\n/,
+  'updates.csv': /^run,protocol,seed,number,key,sender,/,
   'summary.csv': /^(?:.*,)?protocol,figure,/,
 } as const
 

@@ -46,11 +46,13 @@ export function rankProtocols(name: string, groups: readonly RunGroup[]): Rankin
   })
 }
 
-/** Returns a heading and its details; nothing if the sweep compares no protocols. */
+/** Returns a heading, with the most frequent result first, and its details; nothing if the sweep compares no protocols. */
 export function describeLeaders(name: string, groups: readonly RunGroup[]): string[] {
   const rankings = rankProtocols(name, groups)
   if (rankings.length === 0) return []
-  const verdicts = [...Map.groupBy(rankings, describeRanking)]
+  const verdicts = [...Map.groupBy(rankings, describeRanking)].sort(
+    ([, one], [, other]) => other.length - one.length,
+  )
   const clauses = verdicts.map(([verdict, where]) =>
     verdicts.length === 1
       ? verdict + (where.length > 1 ? ` in all ${where.length} cases` : '')

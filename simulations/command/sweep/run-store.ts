@@ -15,6 +15,7 @@ import { errorCodes } from '../../../src/base/text/error-details.ts'
 import type { RunScope } from '../../scenarios/measures/scope.ts'
 import { MEASURE_BY_UPDATE, type Summary } from '../../scenarios/measures/summary.ts'
 import type { SeriesLine } from '../series.ts'
+import type { UpdateLine } from './update-lines.ts'
 
 /** The file of the first sweep in a folder. */
 export const STORE_FILE = 'results.jsonl'
@@ -29,6 +30,8 @@ export interface SavedRun {
   /** The first violated invariant. */
   readonly violation: string | null
   readonly series: readonly SeriesLine[]
+  /** Absent from the runs of earlier releases. */
+  readonly updates?: readonly UpdateLine[]
 }
 
 const cell = v.union([v.number(), v.literal('')])
@@ -41,6 +44,7 @@ const lineSchema = v.object({
   traceHash: v.string(),
   violation: v.nullable(v.string()),
   series: seriesSchema,
+  updates: v.exactOptional(v.array(v.array(v.nullable(v.union([v.string(), v.number()]))))),
 })
 
 /** The offsets of the first and the last byte of some lines. */

@@ -13,7 +13,12 @@ import { at } from '../../../src/base/assert.ts'
 import { formatCount } from '../../../src/base/text/quantity.ts'
 import type { Colours } from '../../../src/cli/command-context.ts'
 import { DEFAULT_VARIANT } from '../../protocols/configurations.ts'
-import { capitalize, describeStreamingTime, describeTradeOffs } from '../conclusion.ts'
+import {
+  capitalize,
+  describePublications,
+  describeStreamingTime,
+  describeTradeOffs,
+} from '../conclusion.ts'
 import { describeSweepConditions } from '../conditions.ts'
 import { describeSweepBound } from '../false-alarm-bound.ts'
 import { INFORMED_CURVE } from '../measure-option.ts'
@@ -158,12 +163,25 @@ export function describeSweepAnswer(
   return [
     describeRange(measure, groups),
     ...coverages.map((name) => describeRange(name, groups)),
-    ...(measures.indexOf('deadHostLastMs') > 0 ? [describeRange('deadHostLastMs', groups)] : []),
+    ...['workloadBytesPerSecond', 'deadHostLastMs'].flatMap((name) =>
+      measures.indexOf(name) > 0 ? describeRange(name, groups) : [],
+    ),
+    ...(measures.some((name) => getMeasure(name).needs === 'fact')
+      ? describeSweepPublications(sweep)
+      : []),
     ...(measures.includes('falseAlarms') ? describeSweepBound(groups) : []),
     ...describeUnequalRuns(measures, groups),
     ...describeStreamingTime(withRing.map((each) => sweep.buildPlan(each, plan.seed).scenario)),
     ...listTradeOffs(sweep, groups),
   ]
+}
+
+/** Says what the measures of updates cover, if some runs have several publications. */
+export function describeSweepPublications({ combinations, seeds, buildPlan }: Sweep): string[] {
+  const notes = combinations.flatMap((each) =>
+    describePublications(buildPlan(each, seeds.at(0)).scenario),
+  )
+  return notes.slice(0, 1)
 }
 
 /** A longer run has more time for false alarms. So if the protocols ran for different times, this says so. */

@@ -18,12 +18,14 @@ import { limitThreadsByMemory, runBatch, runPlan, type VariantResult } from '../
 import { estimateWork, type RunBatch } from '../runner/runner.ts'
 import type { RunResult, RunTask } from '../runner/task.ts'
 import { formatCsvLine, toSeriesLines } from '../series.ts'
+import { formatTranscript, toTranscriptFilter } from '../show.ts'
 import { SweepCollector } from './collector.ts'
 import { DataFolder, type RunRow, type SweepIdentity } from './data-folder.ts'
 import { EARLIER_RELEASE_FOLDER, readEarlierRuns } from './earlier-release.ts'
 import { findGroupTheory } from './group-theory.ts'
 import { identifyBuild, SweepRuns } from './runs.ts'
 import { formatSweepResult } from './sweep-text.ts'
+import { toUpdateLines } from './update-lines.ts'
 import type { Sweep, SweepOutcome } from './plan.ts'
 
 interface SweepOptions extends SimulateOptions {
@@ -63,13 +65,14 @@ export async function runSweep(
   let keptBackup: string | undefined
   let outcome: SweepOutcome
   let warnings: string[]
-  // A report replays a single run of each protocol, which needs more than a data folder holds.
-  const isReplayed = options.report !== undefined && runs.count === variants.length
+  const transcript = runs.count === 1 ? toTranscriptFilter(options) : undefined
+  // The messages of a run and its replay in a report need more than a data folder holds.
+  const isReplayed = (options.report ?? transcript) !== undefined && runs.count === variants.length
   const recorded = new Map<number, RunResult>()
   try {
     if (data !== undefined && folder !== undefined)
       await resumeFrom(folder, data, identity, runs, collector, context)
-    const batch = { ...planMissingRuns(sweep, plans, runs, collector), maxThreads }
+    const batch = { ...planMissingRuns(sweep, plans, runs, collector, transcript), maxThreads }
     const onResult: RunBatch['onResult'] = (run, result) => {
       if (isReplayed) recorded.set(run, result)
       return batch.onResult(run, result)
@@ -89,8 +92,9 @@ export async function runSweep(
   if (outcome.runs === outcome.planned) outcome = { ...outcome, ...(await sweep.followUp?.(sweep)) }
   const results =
     isReplayed && outcome.runs === outcome.planned
-      ? await completeResults(first, sweep, recorded, context)
+      ? await completeResults(first, sweep, recorded, transcript, context)
       : undefined
+  if (transcript) context.out.write(formatTranscript(results?.[0]?.measured.transcript ?? []))
   await writeOutcome(first, sweep, outcome, { ...options, details: { warnings, results } }, context)
   if (data !== undefined) warn([describeSavedData(data, folder?.hasOwnTables === true)], context)
   if (outcome.runs < outcome.planned)
@@ -104,6 +108,7 @@ async function completeResults(
   plan: SimulationPlan,
   { scope }: Sweep,
   recorded: ReadonlyMap<number, RunResult>,
+  transcript: RunTask['transcript'],
   context: CommandContext,
 ): Promise<VariantResult[]> {
   const results = plan.variants.flatMap((variant, run) => {
@@ -112,7 +117,7 @@ async function completeResults(
   })
   return results.length === plan.variants.length
     ? results
-    : runPlan(plan, scope, undefined, context)
+    : runPlan(plan, scope, transcript, context)
 }
 
 /** Gives the collector the runs of a data folder, and says which of them are not used. */
@@ -159,6 +164,7 @@ function planMissingRuns(
   plans: readonly SimulationPlan[],
   runs: SweepRuns,
   collector: SweepCollector,
+  transcript: RunTask['transcript'],
 ): Omit<RunBatch, 'maxThreads'> {
   const runsPerCombination = sweep.seeds.count * sweep.variants.length
   const { scope } = sweep
@@ -167,7 +173,9 @@ function planMissingRuns(
   for (const run of collector.listMissing())
     totalWork += at(workByCombination, Math.floor(run / runsPerCombination))
   return {
-    tasks: generateTasks(runs, collector.listMissing()),
+    tasks: collector
+      .listMissing()
+      .map((run) => [run, { ...runs.createTask(run), transcript }] as const),
     totalWork,
     onResult: async (run, { complete, summary, traceHash, outcome, recorded }) => {
       if (!complete) return
@@ -179,6 +187,7 @@ function planMissingRuns(
         traceHash,
         violation,
         series: toSeriesLines(recorded),
+        updates: toUpdateLines(recorded, scope),
       })
     },
   }
@@ -270,7 +279,11 @@ async function writeOutcome(
   else if (!csv) context.out.write(formatSweepResult(plan, sweep, outcome, style))
   if (report !== undefined) {
     const { renderSweepReport } = await import('../report/sweep-page.ts')
-    await writeOutputFile(report, renderSweepReport(plan, sweep, outcome, details), context)
+    await writeOutputFile(
+      report,
+      renderSweepReport(plan, sweep, outcome, details, options),
+      context,
+    )
   }
   if (figure !== undefined && outcome.runs > 0) {
     const [{ createSweepPlots }, { writeFigure }] = await Promise.all([
@@ -284,8 +297,4 @@ async function writeOutcome(
       context,
     )
   }
-}
-
-function* generateTasks(runs: SweepRuns, numbers: Iterable<number>): Generator<[number, RunTask]> {
-  for (const run of numbers) yield [run, runs.createTask(run)]
 }

@@ -1,6 +1,8 @@
 /** Imports a custom protocol from a module. */
+import { spawnSync } from 'node:child_process'
 import { errorCodes, errorMessage } from '../../../src/base/text/error-details.ts'
 import type { SimulatedProtocol } from '../../../src/base/simulated-protocol.ts'
+import { findUserFrame } from './error-location.ts'
 
 const IMPORT_REMEDY =
   'Name an imported file with its own extension, such as ./view.ts, and import types with `import type`'
@@ -16,12 +18,33 @@ const REMEDIES: Readonly<Record<string, string>> = {
 /** @throws {Error} if the module is missing or exports no protocol */
 export async function importProtocol(url: string): Promise<SimulatedProtocol> {
   const module: unknown = await import(url).catch((thrown: unknown) => {
+    const place = findPlace(thrown, url)
     const remedy = findRemedy(thrown, url)
-    if (remedy === undefined) throw thrown
-    throw new Error(`${errorMessage(thrown).replace(/\.$/, '')}. ${remedy}`)
+    if ((place ?? remedy) === undefined) throw thrown
+    const problem = `${errorMessage(thrown).replace(/\.$/, '')}${place ? ` ${place}` : ''}`
+    throw new Error(remedy === undefined ? problem : `${problem}. ${remedy}`)
   })
   if (isProtocol(module)) return module
   throw new Error('it does not `export function start(node) { ... }`, see docs/scenarios.md')
+}
+
+/** The line with which Node.js begins its report of an error, above an excerpt of the source. */
+const REPORTED_PLACE = /^(?:file:\/\/|\/|[A-Z]:\\).*:\d+$/m
+const REPORT_TIMEOUT_MS = 10_000
+
+function findPlace(thrown: unknown, url: string): string | undefined {
+  if (!(thrown instanceof Error)) return undefined
+  const known = REPORTED_PLACE.exec(thrown.stack ?? '')?.[0]
+  const frame = findUserFrame(thrown)
+  if (known !== undefined) return `at ${known}`
+  if (frame !== undefined || !(thrown instanceof SyntaxError)) return frame
+  // Node.js gives the place of a syntax error in JavaScript only when that ends a process.
+  const { stderr } = spawnSync(process.execPath, ['--import', url, '--eval', ''], {
+    encoding: 'utf8',
+    timeout: REPORT_TIMEOUT_MS,
+  })
+  const reported = REPORTED_PLACE.exec(stderr)?.[0]
+  return reported && `at ${reported}`
 }
 
 function findRemedy(thrown: unknown, url: string): string | undefined {

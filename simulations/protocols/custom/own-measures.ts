@@ -6,7 +6,8 @@ import type {
   SimulatedNode,
   SimulatedProtocol,
 } from '../../../src/base/simulated-protocol.ts'
-import { formatErrorLocation, ProtocolError } from './custom-node.ts'
+import { ProtocolError } from './custom-node.ts'
+import { formatErrorLocation } from './error-location.ts'
 
 /** Keeps these measures apart from the built-in ones, and from the other columns of a table. */
 export const OWN_PREFIX = 'own.'

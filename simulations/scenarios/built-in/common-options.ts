@@ -30,7 +30,7 @@ export const commonOptions = {
     default: 1,
     min: 1,
     max: MAX_UNSKIPPED_MS,
-    why: 'virtual time for which a run lasts, such as 30s (default: until the nodes have recovered from the last fault)',
+    why: 'virtual time for which a run lasts, such as 30s (default: until the nodes have recovered from the last step)',
   },
 } as const satisfies SettingDeclarations
 

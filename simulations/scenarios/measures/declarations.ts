@@ -47,6 +47,8 @@ export interface Measure {
   /** A protocol's own measure may not say. */
   readonly better?: 'less' | 'more'
   readonly needs: MeasuredEvent
+  /** Set if only a scenario with a workload has it. */
+  readonly needsWorkload?: true
   /** The measure that says how far a run got if it never reached this value. */
   readonly coverage?: string
   /** Set if a run may never reach this value, and no measure says how far it got. */
@@ -55,6 +57,8 @@ export interface Measure {
   readonly sentence?: (value: string) => string
   /** What a protocol has done in this time, for the sentence that compares two protocols. */
   readonly achievement?: string
+  /** Replaces those two if the run has several publications. */
+  readonly ofSeveral?: Pick<Measure, 'sentence' | 'achievement'>
   /** The mistakes that it counts, for that sentence. */
   readonly mistakes?: string
 }
@@ -101,7 +105,11 @@ function declareSpread(needs: UpdateKind, last: Partial<Measure> = {}): Record<s
     [`${prefix}MedianMs`]: declareTime('half of the nodes', 'half'),
     [`${prefix}P99Ms`]: declareTime('99 % of the nodes', '99 %'),
     [`${prefix}LastMs`]: { ...declareTime('the last node', 'all'), ...last },
-    [`${prefix}Missed`]: declareCount(needs, `nodes that never learned of the ${noun}`, 'missed'),
+    [`${prefix}Missed`]: declareCount(
+      needs,
+      `times that a node never learned of a ${noun}`,
+      'missed',
+    ),
   }
 }
 
@@ -164,13 +172,13 @@ const OTHER_MEASURES = {
     achievement: 'formed the cluster',
   },
   agreedMs: {
-    description: 'convergence after the last fault',
+    description: 'convergence after the last step',
     header: 'converged',
     unit: 'ms',
     better: 'less',
     needs: 'every step',
     mayNotFinish: true,
-    sentence: (value) => `all nodes agreed ${value} after the last fault`,
+    sentence: (value) => `all nodes agreed ${value} after the last step`,
     achievement: 'converged',
   },
   falseAlarms: {
@@ -256,6 +264,11 @@ const RING_MEASURES = {
 const LATER_MEASURES = {
   deadHostCoverage: declareCoverage('deadHost', 'nodes that learned of the dead host'),
   simulatedMs: { description: 'simulated time', header: 'simulated', unit: 'ms', needs: 'verdict' },
+  workloadBytesPerSecond: {
+    ...declareTraffic('during the workload', 'workload traffic'),
+    needsWorkload: true,
+    sentence: (value) => `during the workload, a node sent ${value}`,
+  },
 } satisfies Record<string, Measure>
 
 /** By name, in print order. */
@@ -270,6 +283,10 @@ export const measureDeclarations: Readonly<Record<string, Measure>> = {
     description: 'time until the last node has the update',
     sentence: (value) => `the update reached the last node after ${value}`,
     achievement: 'spread the update',
+    ofSeveral: {
+      sentence: (value) => `the slowest publication reached its last node after ${value}`,
+      achievement: 'spread its slowest publication',
+    },
   }),
   ...OTHER_MEASURES,
   ...declareSpread('partition', { header: 'detected' }),

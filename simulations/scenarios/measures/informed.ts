@@ -1,4 +1,4 @@
-/** Averages the fraction of nodes that have a metadata update, over time and over many runs. */
+/** Averages over many runs the fraction of the due receipts of metadata updates that have happened. */
 import type { Millis } from '../../../src/base/machine.ts'
 import { ln } from '../../../src/base/math.ts'
 import { toMeanInterval } from './interval.ts'
@@ -7,10 +7,10 @@ import { toMeanInterval } from './interval.ts'
 export interface InformedSample {
   /** The time since the update was published. */
   readonly ms: Millis
-  /** The mean fraction of the other nodes that have the update by then, from 0 to 1. */
+  /** The mean fraction of the other nodes that have the update by then, from 0 to 1. A run pools its updates. */
   readonly fraction: number
   /**
-   * The half-width of the 95 % confidence interval of that mean; absent for a single update.
+   * The half-width of the 95 % confidence interval of that mean; absent for a single run.
    * @since 0.12.0
    */
   readonly margin?: number
@@ -24,41 +24,42 @@ const FIRST_BIN_MS: Millis = 0.1
 const BIN_RATIO = 1.02
 
 export class InformedCurve {
-  private updates = 0
+  private runs = 0
   /** The sum of the fractions gained in each bin; bounded by the logarithm of a run's length. */
   private readonly gains: number[] = []
   /** Likewise for the squares of the fractions. */
   private readonly squareGains: number[] = []
   /** The last time in each bin; bounded likewise. */
   private readonly times: Millis[] = []
-  private lastFraction = 0
-  private lastSource: string | undefined
 
   /**
-   * Adds the next point of an update's own curve. A new update begins where the source changes or
-   * the fraction does not rise. One that reached no node has a single point, of 0.
+   * Adds one sample. The updates of a run share its graph and its crashes, so they are not independent.
    *
-   * @param source identifies the run and the node that published the update
+   * @param delays those of all receipts of the run
+   * @param due the number of receipts that should have happened
    */
-  add(source: string, { ms, fraction }: InformedSample): void {
-    if (source !== this.lastSource || fraction <= this.lastFraction) {
-      this.updates++
-      this.lastSource = source
-      this.lastFraction = 0
+  addRun(delays: readonly Millis[], due: number): void {
+    this.runs++
+    const counts: (number | undefined)[] = []
+    for (const ms of delays) {
+      const bin = ms <= FIRST_BIN_MS ? 0 : Math.ceil(ln(ms / FIRST_BIN_MS) / ln(BIN_RATIO))
+      this.times[bin] = Math.max(this.times[bin] ?? FIRST_BIN_MS, ms)
+      counts[bin] = (counts[bin] ?? 0) + 1
     }
-    const bin = ms <= FIRST_BIN_MS ? 0 : Math.ceil(ln(ms / FIRST_BIN_MS) / ln(BIN_RATIO))
-    this.times[bin] = Math.max(this.times[bin] ?? FIRST_BIN_MS, ms)
-    this.gains[bin] = (this.gains[bin] ?? 0) + fraction - this.lastFraction
-    this.squareGains[bin] =
-      (this.squareGains[bin] ?? 0) + fraction * fraction - this.lastFraction * this.lastFraction
-    this.lastFraction = fraction
-    if (fraction === 0) this.lastSource = undefined
+    let received = 0
+    for (const [bin, count = 0] of counts.entries()) {
+      const before = received / due
+      const after = (received + count) / due
+      this.gains[bin] = (this.gains[bin] ?? 0) + (after - before)
+      this.squareGains[bin] = (this.squareGains[bin] ?? 0) + (after * after - before * before)
+      received += count
+    }
   }
 
   /** The times at which the mean fraction rises. Empty if there was no update. */
   getSamples(): InformedSample[] {
     const samples: InformedSample[] = []
-    const count = this.updates
+    const count = this.runs
     let sum = 0
     let squares = 0
     for (const [bin, gain] of this.gains.entries()) {

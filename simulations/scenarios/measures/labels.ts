@@ -33,6 +33,7 @@ const COMPARISON_COLUMNS: readonly MeasureName[] = [
   'factLastMs',
   'factMessages',
   'factBytes',
+  'workloadBytesPerSecond',
   'partitionLastMs',
   'arrivalLastMs',
   'wholeMs',

@@ -3,6 +3,7 @@
  * publication. One that does not, which a custom protocol may send, can be attributed only if
  * the receiver lacks a single update of that publisher.
  */
+import { getOrCompute } from '../../../src/base/collections/cache.ts'
 import type { Millis } from '../../../src/base/machine.ts'
 import type { PropagationTracker } from './propagation.ts'
 
@@ -13,7 +14,7 @@ export interface UpdateName {
   readonly key?: string | undefined
 }
 
-interface Update extends UpdateName {
+interface Update extends Pick<UpdateName, 'key'> {
   readonly tracker: PropagationTracker
   /** The update whose value this one replaces. */
   readonly overwritten: Update | undefined
@@ -26,13 +27,19 @@ export class MetadataUpdates {
   isAmbiguous = false
   /** In the order of publication; bounded by the scenario. */
   private readonly byPublisher = new Map<string, Update[]>()
+  /** The same, by publisher and time of publication, so that a receipt costs no search. */
+  private readonly byTime = new Map<string, Map<Millis, Update[]>>()
+  /** The latest update of each publisher and key; bounded by the scenario. */
+  private readonly latest = new Map<string, Update>()
 
   add(tracker: PropagationTracker, { published = tracker.since, key }: UpdateName): void {
-    const updates = this.byPublisher.get(tracker.about) ?? []
-    const overwritten = updates.findLast((each) => each.key === key)
-    const holders = new Set([tracker.about])
-    updates.push({ tracker, published: Math.floor(published), key, overwritten, holders })
-    this.byPublisher.set(tracker.about, updates)
+    const { about } = tracker
+    const overwritten = this.latest.get(`${about} ${key}`)
+    const update = { tracker, key, overwritten, holders: new Set([about]) }
+    this.latest.set(`${about} ${key}`, update)
+    getOrCompute(this.byPublisher, about, () => []).push(update)
+    const ofPublisher = getOrCompute(this.byTime, about, () => new Map<Millis, Update[]>())
+    getOrCompute(ofPublisher, Math.floor(published), () => []).push(update)
   }
 
   /** Records that a node has a new process, which may receive the old updates again. */
@@ -66,10 +73,10 @@ export class MetadataUpdates {
   }
 
   private listMatches(publisher: string, { published, key }: UpdateName): Update[] {
-    return (this.byPublisher.get(publisher) ?? []).filter(
-      (each) =>
-        (published === undefined || each.published === Math.floor(published)) &&
-        (key === undefined || each.key === key),
-    )
+    const updates =
+      published === undefined
+        ? this.byPublisher.get(publisher)
+        : this.byTime.get(publisher)?.get(Math.floor(published))
+    return updates?.filter((each) => key === undefined || each.key === key) ?? []
   }
 }

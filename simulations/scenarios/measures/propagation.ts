@@ -11,13 +11,24 @@ import type { Millis } from '../../../src/base/machine.ts'
  */
 export type UpdateKind = 'fall' | 'departure' | 'arrival' | 'fact' | 'partition' | 'deadHost'
 
+export interface Receipt {
+  readonly receiver: string
+  readonly delay: Millis
+  /** The node that told it; null if it found out by itself. */
+  readonly sender: string | null
+}
+
 /** The propagation of one update, as plain data. */
 export interface Propagation {
   readonly kind: UpdateKind
   /** The name of the node that the update is about. */
   readonly about: string
+  /** The key of a metadata update. */
+  readonly key?: string | undefined
   /** When the update happened. */
   readonly since: Millis
+  /** The number of nodes that it concerned at first. For a metadata update, all that ran. */
+  readonly running: number
   /** The number of nodes that should receive the update. */
   readonly audience: number
   /** The number of further nodes, which still lacked the update when a newer one superseded it. */
@@ -30,6 +41,10 @@ export interface Propagation {
   readonly senders: readonly (string | null)[]
   /** The names of the nodes that lack the update, the superseded ones included. */
   readonly missed: readonly string[]
+  /** The names of the nodes that stopped before they had it, and so do not count. */
+  readonly excluded: readonly string[]
+  /** The receipts that no measure counts, such as those of nodes that have started since, ascending. */
+  readonly otherReceipts: readonly Receipt[]
   /** The length of the longest chain of messages that carried the update; 0 if there was none. */
   readonly hops: number
 }
@@ -54,8 +69,22 @@ export class PropagationTracker {
    */
   private readonly hopsByNode = new Map<string, number>()
   private maxHops = 0
+  /** Bounded by the nodes of the world. */
+  private readonly excluded: string[] = []
+  /** Bounded by the starts of the nodes. */
+  private readonly otherReceipts: Receipt[] = []
+  private readonly running: number
+  private readonly key: string | undefined
 
-  constructor(kind: UpdateKind, about: string, since: Millis, audience: readonly string[]) {
+  constructor(
+    kind: UpdateKind,
+    about: string,
+    since: Millis,
+    audience: readonly string[],
+    key?: string,
+  ) {
+    this.key = key
+    this.running = audience.length
     this.kind = kind
     this.about = about
     this.since = since
@@ -65,23 +94,24 @@ export class PropagationTracker {
   }
 
   /**
-   * Records that a node received the update.
+   * Records that a node received the update. A metadata update must be new to the node's process.
    * @param sender the node whose message carried it, if any
-   * @returns whether all nodes have it now
    */
-  recordReceipt(name: string, now: Millis, sender: string | undefined): boolean {
-    if (this.waiting.delete(name)) {
-      this.delays.push(now - this.since)
-      this.receivers.push(name)
-      const senderHops = sender === undefined ? undefined : this.hopsByNode.get(sender)
-      // A message from a node that lacks the update, such as a suspicion, has not carried it.
-      const isCarried = senderHops !== undefined && (sender !== this.about || this.kind !== 'fall')
-      this.senders.push(isCarried ? (sender ?? null) : null)
-      const hops = (senderHops ?? NaN) + 1
-      this.hopsByNode.set(name, hops)
-      if (hops > this.maxHops) this.maxHops = hops
-    }
-    return this.isComplete
+  recordReceipt(receiver: string, now: Millis, sender: string | undefined): void {
+    const isDue = this.waiting.delete(receiver)
+    if (!isDue && this.kind !== 'fact' && this.hopsByNode.has(receiver)) return
+    const senderHops = sender === undefined ? undefined : this.hopsByNode.get(sender)
+    // A message from a node that lacks the update, such as a suspicion, has not carried it.
+    const isCarried = senderHops !== undefined && (sender !== this.about || this.kind !== 'fall')
+    const carrier = isCarried ? (sender ?? null) : null
+    const delay = now - this.since
+    const hops = (senderHops ?? NaN) + 1
+    this.hopsByNode.set(receiver, hops)
+    if (!isDue) return void this.otherReceipts.push({ receiver, delay, sender: carrier })
+    this.delays.push(delay)
+    this.receivers.push(receiver)
+    this.senders.push(carrier)
+    if (hops > this.maxHops) this.maxHops = hops
   }
 
   /** The time of the update itself, if no node has received it. */
@@ -104,7 +134,7 @@ export class PropagationTracker {
 
   /** Excludes a node that has stopped, and so will never receive the update. */
   removeNode(name: string): void {
-    this.waiting.delete(name)
+    if (this.waiting.delete(name)) this.excluded.push(name)
   }
 
   /** Stops tracking, because a newer update has superseded this one. */
@@ -118,13 +148,17 @@ export class PropagationTracker {
     return {
       kind,
       about,
+      key: this.key,
       since,
+      running: this.running,
       audience: delays.length + waiting.size,
       superseded: superseded.length,
       missed: [...superseded, ...waiting],
       delays,
       receivers,
       senders: this.senders,
+      excluded: this.excluded,
+      otherReceipts: this.otherReceipts,
       hops,
     }
   }

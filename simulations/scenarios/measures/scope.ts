@@ -15,9 +15,10 @@ export type RunScope = 'all' | readonly UpdateKind[]
 
 /** The names of the measures that a run of the scenario has. */
 export function listMeasures(scenario: Scenario, scope: RunScope = 'all'): string[] {
-  return Object.entries(measureDeclarations).flatMap(([name, { needs }]) =>
-    hasEvent(scenario, needs) && isInScope(name, scope) ? name : [],
-  )
+  return Object.entries(measureDeclarations).flatMap(([name, { needs, needsWorkload }]) => {
+    const isMeasured = needsWorkload ? scenario.workload !== undefined : hasEvent(scenario, needs)
+    return isMeasured && isInScope(name, scope) ? name : []
+  })
 }
 
 /** A run with a ring ends once all nodes have the final one, however far other news has spread. */

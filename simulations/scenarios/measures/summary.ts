@@ -62,6 +62,7 @@ export function summarizeRun(
     totalMessages: recorded.totalCost.messages,
     totalBytes: recorded.totalCost.bytes,
     simulatedMs: toTime(recorded.until - skippedMs),
+    ...(scenario.workload && skippedMs === 0 && computeWorkloadCost(recorded, scenario.workload)),
   }
 }
 
@@ -118,8 +119,20 @@ function computeUpdateCost({ propagations, updateCost }: RunRecording): Summary 
   }
 }
 
+/** The traffic of a running node during the part of the workload that the run has reached. */
+function computeWorkloadCost(
+  { nodes, downtimes, until, workloadBytes }: RunRecording,
+  workload: NonNullable<Scenario['workload']>,
+): Summary {
+  const overlap = (from: Millis, to: Millis | null): Millis =>
+    Math.max(0, Math.min(to ?? until, workload.to) - Math.max(from, workload.from))
+  const downMs = downtimes.reduce((sum, { from, to }) => sum + overlap(from, to), 0)
+  const runningMs = nodes.length * overlap(0, until) - downMs
+  return runningMs > 0 ? { workloadBytesPerSecond: (1000 * workloadBytes) / runningMs } : {}
+}
+
 /**
- * The time from the last fault until all nodes had all updates and equal tables; null if they never
+ * The time from the last step until all nodes had all updates and equal tables; null if they never
  * did. The tables must stay equal, as far as the links allow: under lasting loss, new suspicions arise
  * for ever, and the last of them would only measure the length of the run. Nodes that the links keep apart
  * or leave without a common neighbour are equal only until they notice, which is no convergence.

@@ -81,8 +81,8 @@ test.each([0, 0.25, 999, 1100, 8192, 60_000, 90_000, 120_000, 86_400_000])(
 )
 
 test.each([
-  ['steps.0.fault.span', '300000', '1st fault span 5 min'],
-  ['steps.11.at', '7200000', '12th fault time 2 h'],
+  ['steps.0.fault.span', '300000', '1st step span 5 min'],
+  ['steps.11.at', '7200000', '12th step time 2 h'],
   ['links.1.link.loss', '0.07', '2nd link loss 7 %'],
   ['links.0.link.capacity', '1500000', '1st link capacity 1.5 MB/s'],
   ['links.0.link.delay.of', '40', '1st link delay 40 ms'],

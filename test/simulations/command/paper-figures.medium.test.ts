@@ -146,14 +146,15 @@ test('one run of push has a replay with each node in its place, also from saved 
       name: String(i),
       x: x + 0,
       y: y + 0,
-      time: [0, 1, 7].includes(i) ? expect.any(Number) : null,
-      ...([2, 6].includes(i) && { downAt: 0 }),
+      states: [0, 1, 7].includes(i)
+        ? expect.arrayContaining([expect.objectContaining({ state: 'knows' })])
+        : [{ ms: 0, state: [2, 6].includes(i) ? 'down' : 'lacks' }],
     }),
   )
   for (const file of ['first.html', 'again.html']) {
     expect(await simulate(`--protocols push --data saved --report ${file}`)).toBe(0)
     const [, json = ''] = /<script type="application\/json">(.*?)<\/script>/s.exec(read(file)) ?? []
     expect(JSON.parse(json)).toMatchObject([[{ nodes: expect.arrayContaining(expected) }]])
-    expect(json.match(/"downAt"/g)).toHaveLength(2)
+    expect(json.match(/"down"/g)).toHaveLength(2)
   }
 })

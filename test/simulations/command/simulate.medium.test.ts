@@ -29,6 +29,7 @@ import { drawRingScenario } from '../../../simulations/swarm/ring/generators/dra
 import { namedScenarios } from '../../../simulations/scenarios/built-in/catalogue.ts'
 import { until } from '../../harness/until.ts'
 import { FakeContext } from '../../cli/fake-context.ts'
+import { parseTable } from './audit.ts'
 import { createScenario } from '../../../simulations/scenarios/built-in/cluster.ts'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
@@ -119,12 +120,34 @@ describe('--show messages', () => {
     )
   })
 
-  test('rejects an invalid time range, and --json or --csv', async () => {
+  test('lists the same messages as CSV, and shows those of another protocol', async () => {
+    const filter = ['--of', 'n2', '--during', '3-5']
+    const context = new FakeContext()
+    expect(await runCli(['simulate', 'small', ...filter, '--csv'], context)).toBe(0)
+    const routes = parseTable(context.out.text).map(
+      ({ sender, via, receiver }) => `${sender} ${via === 'stream' ? '=>' : '->'} ${receiver}`,
+    )
+    const lines = await listMessageLines(...filter)
+    expect(routes.sort()).toEqual(lines.map((line) => line.slice(10, 18)).sort())
+    const other = new FakeContext()
+    await runCli('simulate convergence --nodes 3 --protocols push --during 0-2.1'.split(' '), other)
+    expect(other.out.text).toMatch(/^ +2\.000 {2}n\d -> n\d {2}12 /m)
+  })
+
+  test.each(['--seeds 1-2', '--compare swim', '--report page.html', '--of n9'])(
+    'refuses a list as CSV with %s',
+    async (flags) => {
+      expect(await runExpectingUsageError(`small --show messages --csv ${flags}`)).toMatch(
+        /--csv|n9/,
+      )
+    },
+  )
+
+  test('rejects an invalid time range, and --json', async () => {
     expect(await runExpectingUsageError('small --during 5-3')).toContain('such as 12-14.5')
     expect(await runExpectingUsageError('small --show messages --json')).toContain(
       'cannot be used with',
     )
-    expect(await runExpectingUsageError('small --of n1 --csv')).toContain('cannot be used with')
   })
 })
 
@@ -385,10 +408,11 @@ test('reports and figures are self-contained and include their command', async (
   expect(page).toContain('download="crash-detection-time.csv" href="data:text/csv')
   // The animation has a time for both nodes that detect the crash, and its script parses.
   const [, animation = ''] = /<script type="application\/json">(.*?)<\/script>/.exec(page) ?? []
-  const detected = { time: expect.any(Number) }
+  const detected = { states: [{ state: 'lacks' }, { state: 'knows' }] }
+  const crashed = { name: 'n3', states: [{ state: 'down' }] }
   expect(v.parse(v.array(v.unknown()), JSON.parse(animation))[0]).toMatchObject([
-    { title: 'murmur', nodes: [{ name: 'n3', time: null }, detected, detected] },
-    { title: 'swim', nodes: [{ name: 'n3', time: null }, detected, detected] },
+    { title: 'murmur', nodes: [crashed, detected, detected] },
+    { title: 'swim', nodes: [crashed, detected, detected] },
   ])
   expect(() => new Script(/<script>(.*)<\/script>/s.exec(page)?.[1] ?? '(')).not.toThrow()
   expect(figure).toMatch(/^<svg xmlns="http:\/\/www.w3.org\/2000\/svg"/)

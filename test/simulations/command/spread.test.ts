@@ -22,7 +22,7 @@ function createSpread(kind: UpdateKind, receipts: readonly Receipt[], title = 't
 }
 
 function listSenders({ nodes }: Spread): (string | undefined)[] {
-  return nodes.map(({ toldBy }) => (toldBy === null ? undefined : nodes[toldBy]?.name))
+  return nodes.map(({ states }) => states.at(-1)?.sender)
 }
 
 const fast = createSpread('fact', [
@@ -91,7 +91,7 @@ describe("the player in a report's script", () => {
 
   test('counts a node that was missed, and escapes names', () => {
     const { picture } = openPlayer()
-    expect(picture.innerHTML.match(/\d of \d/g)).toEqual(['4 of 4', '3 of 4'])
+    expect(picture.innerHTML.match(/\d of \d/g)).toEqual(['4 of 4', '3 of 4', '2 of 3'])
     expect(picture.innerHTML).toContain('&#60;slow&#62; &#38; lossy')
   })
 

@@ -4,8 +4,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from '@jest/globals'
 import * as v from 'valibot'
+import { NARROW_PLOT_PX } from '../../../simulations/command/report/chart.ts'
+import { drawGraph } from '../../../simulations/command/report/graph-layout.ts'
+import { listBands } from '../../../simulations/command/report/timeline.ts'
 import { limitToCommonSpan } from '../../../simulations/command/common-span.ts'
-import { listFrameTimes, renderSpreads } from '../../../simulations/command/report/spread-player.ts'
+import {
+  listFrameTimes,
+  renderSpreads,
+  type Spread,
+} from '../../../simulations/command/report/spread-player.ts'
 import type { VariantResult } from '../../../simulations/command/run-plan.ts'
 import { DEFAULT_VARIANT } from '../../../simulations/protocols/configurations.ts'
 import { createNodes, createScenario } from '../../../simulations/scenarios/built-in/cluster.ts'
@@ -99,23 +106,7 @@ test('a replay draws a node as down from its crash on, whether or not it has the
   await simulate('--protocols push,push-pull --seed 1 --report crash.html', 'crash.yaml')
   const [, json = ''] =
     /<script type="application\/json">(.*?)<\/script>/s.exec(read('crash.html')) ?? []
-  const nodes = v.array(
-    v.object({
-      name: v.string(),
-      x: v.number(),
-      y: v.number(),
-      time: v.nullable(v.number()),
-      toldBy: v.nullable(v.number()),
-      downAt: v.exactOptional(v.number()),
-    }),
-  )
-  const spread = v.object({
-    title: v.string(),
-    colour: v.string(),
-    rings: v.array(v.number()),
-    nodes,
-  })
-  const [spreads = []] = v.parse(v.array(v.array(spread)), JSON.parse(json))
+  const [spreads = []] = v.parse(v.array(v.array(v.custom<Spread>(Boolean))), JSON.parse(json))
   const countCrosses = (now: number): number | undefined =>
     renderSpreads(spreads, [now], 2, (markup, from, until) =>
       from <= now && now < until ? markup : '',
@@ -172,7 +163,7 @@ test('false alarms are compared within the shortest run', () => {
 test('the curve of a sweep steps when its runs did', () => {
   const curve = new InformedCurve()
   const times = [200.4, 400.7, 1401, 5000.2, 5200.3]
-  for (const [i, ms] of times.entries()) curve.add('run', { ms, fraction: (i + 1) / 5 })
+  curve.addRun(times, 5)
   expect(curve.getSamples().map(({ ms }) => ms)).toEqual(times)
 })
 
@@ -215,4 +206,46 @@ test('a count of violations that is only a limit is told apart from an exact one
   const format = (count: number): string => formatViolationCount(Array.from({ length: count }))
   expect(format(MAX_VIOLATIONS - 1)).toMatch(/^\d/)
   expect(format(MAX_VIOLATIONS)).not.toMatch(/^\d/)
+})
+
+test('the marks of a workload last as long as it does, and are no fault', () => {
+  const publish = { kind: 'publish', node: 'n1', key: 'k', value: 'v' } as const
+  const steps = Array.from({ length: 100 }, (_, i) => ({ at: 10_000 + 50 * i, fault: publish }))
+  const plan = { nodes: createNodes(2), steps, faultPhase: 0, recoveryPhase: 0 }
+  expect(listBands(createScenario('workload', plan))).toMatchObject([
+    { from: 10, to: 14.95, isFault: false },
+  ])
+})
+
+test('a report has the curves of every size and the title of its figure, which names its size', async () => {
+  const flags = '--nodes 7,9 --protocols push,pull --seeds 1-2 --measure informed --title Mine'
+  await simulate(`${flags} --figure sizes.svg --report sizes.html`, 'convergence')
+  expect(read('sizes.svg').replaceAll(/<desc>.*?<\/desc>/g, '')).toMatch(/\b9\snodes/)
+  expect(read('sizes.html')).toMatch(/<h2>Mine<.*<h2>[^<]*\b7 nodes</s)
+})
+
+test('an axis that is not to scale labels every value on a phone', () => {
+  const sizes = [...Array.from({ length: 10 }, (_, i) => 10 + i), 100, 120].map(String)
+  const { mark } = createParameterAxis('nodes', sizes).draw(NARROW_PLOT_PX)
+  expect([mark].flat()).toContainEqual(
+    expect.objectContaining({ data: sizes.map((text) => expect.objectContaining({ text })) }),
+  )
+})
+
+test('the nodes of an island lie together on the circle', () => {
+  const graph = {
+    kind: 'edges',
+    edges: [
+      [0, 2],
+      [2, 4],
+      [1, 3],
+      [3, 5],
+    ],
+  } as const
+  const plan = { nodes: createNodes(6), graph, steps: [], faultPhase: 0, recoveryPhase: 0 }
+  const { positions = [] } = drawGraph(createScenario('islands', plan), 1) ?? {}
+  const clockwise = [...positions].sort(
+    ([, a], [, b]) => Math.atan2(-a.x, a.y) - Math.atan2(-b.x, b.y),
+  )
+  expect(clockwise.map(([name]) => name).join()).toMatch(/n1,n3,n5|n2,n4,n6/)
 })

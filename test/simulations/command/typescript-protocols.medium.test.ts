@@ -42,6 +42,26 @@ test.each([
 })
 
 test.each([
+  ['syntax.ts', 'export const size = (1 + ;'],
+  ['syntax.mjs', 'export const size = (1 + ;'],
+  ['kinds.ts', 'enum Kind { Join }'],
+  ['loading.mjs', "export const size = JSON.parse('{')"],
+  ['round.mjs', 'export const roundMs = () => missing'],
+  ['pick.mjs', 'export const start = (node) => node.random.pick([])'],
+  ['native.mjs', "export const start = () => new URL('')"],
+])('an error in line 3 of the imported %s names that place', (file, code) => {
+  writeFileSync(join(folder, file), `\n\n${code}\n`)
+  const start = code.includes('start') ? '' : START.replace(': unknown', '')
+  writeFileSync(join(folder, 'outer.mjs'), `export * from './${file}'\n${start}`)
+  const args = 'simulate bootstrap --nodes 2 --protocols ./outer.mjs'.split(' ')
+  const { stderr } = spawnSync(process.execPath, [COMMAND, ...args], {
+    cwd: folder,
+    encoding: 'utf8',
+  })
+  expect(stderr).toContain(`${file}:3`)
+})
+
+test.each([
   ["import type { A,\n B } from 'package'", 1],
   ["import type A from 'package'\nimport type * as B from 'package'", 1],
   ["export type { A } from 'package'\nexport type * from 'package'", 1],

@@ -60,8 +60,7 @@ test('the curve of a sweep ends at the coverage, also if some publications reach
   const file = { nodes: 3, settled: true, duration: '3 s', links, workload }
   const { recorded, summary } = measure(build(file, 1))
   const tally = new GroupTally('murmur', {})
-  tally.add(summary)
-  for (const line of toSeriesLines(recorded)) tally.addSeriesLine(0, line)
+  tally.add(summary, toSeriesLines(recorded))
   expect(
     recorded.propagations.some(({ kind, delays }) => kind === 'fact' && delays.length === 0),
   ).toBe(true)
