@@ -11,7 +11,7 @@ const [cli = ''] = process.argv.slice(2)
 const EAST = [1, 2, 3]
 const WEST = [4, 5]
 const JOINER = 6
-const CALM_MS = 5000
+const CALM_MS = 3000
 const Status = v.object({
   settled: v.boolean(),
   nodes: v.array(v.object({ name: v.string(), liveness: v.string() })),
