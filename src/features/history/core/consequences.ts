@@ -3,9 +3,9 @@ import { partitionPoint } from '../../../base/collections/binary-search.ts'
 import { getOrCompute } from '../../../base/collections/cache.ts'
 import type { Millis } from '../../../base/machine.ts'
 import type { HostId } from '../../../gossip/identity.ts'
+import type { ChargedOutage } from './absences.ts'
 import type { Incident, LostQuorum } from './incident.ts'
 import { findMax, type NamedNode, type Observation, type TimeSpan } from './observation.ts'
-import type { ChargedOutage } from './outage-incidents.ts'
 import type { TimelineItem } from './timeline.ts'
 
 /** A node that was absent or cut off settles within this time. */

@@ -10,30 +10,15 @@
  */
 import { partitionPoint } from '../../../base/collections/binary-search.ts'
 import { getOrCompute } from '../../../base/collections/cache.ts'
-import type { Millis } from '../../../base/machine.ts'
 import type { HostId } from '../../../gossip/identity.ts'
+import { describeAbsence, explain, findBestEntry, releaseEarlierLosses } from './absences.ts'
+import { SAME_START_MS, TOLERANCE_MS, type ChargedOutage } from './absences.ts'
 import { createIncident, type Incident } from './incident.ts'
-import { findNetworkFaults, findUsualStart, takeRest, type NetworkSplit } from './network-faults.ts'
-import { findMax, findMin, splitWhere } from './observation.ts'
+import { joinSides, joinSimultaneous } from './joint-outages.ts'
+import { findNetworkFaults, takeRest, type NetworkSplit } from './network-faults.ts'
+import { findMax, splitWhere } from './observation.ts'
 import type { SurveyedNode, NamedNode, Observation, TimeSpan } from './observation.ts'
 import { endsLoss, type Loss, type NodeAbsence, type Testimony } from './testimony.ts'
-
-/** Covers the error of the clocks, and the time until a node that runs again has refuted. */
-const TOLERANCE_MS: Millis = 2500
-/** A shorter stall explains only a loss that is about as short. On a noisy host, one coincides with every fault. */
-const LONG_STALL_MS: Millis = 4000
-/** Nodes whose outages begin this close together have failed together. */
-const SAME_START_MS: Millis = 3000
-/** Hosts boot within this time of each other. */
-const SAME_RETURN_MS: Millis = 120_000
-
-/** An incident with its evidence. */
-export interface ChargedOutage {
-  readonly incident: Incident
-  readonly losses: readonly Loss[]
-  /** The nodes' own stalls, stops and starts. */
-  readonly own: readonly Observation[]
-}
 
 export class OutageFinder {
   private readonly testimonies: ReadonlyMap<HostId, Testimony>
@@ -181,175 +166,6 @@ export class OutageFinder {
   }
 }
 
-/**
- * Adds a loss to the absence of its subject that explains it.
- * @param absences in the order of their ends
- * @returns what is left unexplained
- */
-function explain(loss: Loss, absences: readonly NodeAbsence[]): Loss[] {
-  const isRest = loss.entries.length === 0
-  const earliestEnd = isRest ? loss.downAt : loss.downAt - TOLERANCE_MS
-  const fits = ({ cause, from, to }: NodeAbsence): boolean => {
-    if (cause === 'stall')
-      return to - from >= Math.min(LONG_STALL_MS, (loss.to - loss.from) / 2) && from <= loss.downAt
-    // Of a run whose end is not known, a silence is the end only if it lasts until the next start.
-    const isKnown = cause === 'stop' || cause === 'crash'
-    const isLasting = loss.to >= to - TOLERANCE_MS || (loss.cause === 'crash' && !loss.isEndSeen)
-    return from <= loss.downAt + TOLERANCE_MS && (isKnown || isLasting)
-  }
-  // Those that end just before the verdict, and the first that ends after it.
-  const first = partitionPoint(absences, ({ to }) => to <= earliestEnd)
-  const next = partitionPoint(absences, ({ to }) => to <= loss.downAt)
-  const best = absences.slice(first, next + 1).findLast(fits)
-  if (best === undefined) return [loss]
-  best.losses.push(loss)
-  return takeRest(loss, best.to).flatMap((rest) => explain(rest, absences))
-}
-
-/**
- * Dates the end of a run that was not recorded by a proof of its crash, or else by most witnesses.
- * @returns the losses from before that, which the absence no longer explains
- */
-function releaseEarlierLosses({ cause, losses }: NodeAbsence): Loss[] {
-  if (cause !== 'unrecorded' && cause !== 'unknown') return []
-  const seen = losses.filter((loss) => loss.entries.length > 0 && loss.cause !== 'unmet')
-  const proofs = seen.filter((loss) => loss.cause === 'crash')
-  const start = findUsualStart(proofs.length > 0 ? proofs : seen, SAME_START_MS)
-  const isEarlier = (loss: Loss): boolean => start < Infinity && loss.from < start - SAME_START_MS
-  const earlier = losses.filter(isEarlier)
-  losses.splice(0, Infinity, ...losses.filter((loss) => !isEarlier(loss)))
-  return earlier.map((loss) => ({ ...loss, to: Math.max(start, loss.downAt), isEndSeen: false }))
-}
-
-/**
- * A node that cannot testify was on one side of a fault if the other side alone lost it, for just
- * that time. The incident then only says who could not reach whom.
- */
-function joinSides(
-  network: readonly ChargedOutage[],
-  silences: readonly ChargedOutage[],
-): ChargedOutage[] {
-  const faults = network.toSorted((a, b) => a.incident.start - b.incident.start)
-  const separate = silences.filter(({ incident: silence, losses }) => {
-    const index = partitionPoint(
-      faults,
-      ({ incident }) => incident.start < silence.start - 3 * SAME_START_MS,
-    )
-    const fault = faults[index]
-    if (fault === undefined) return true
-    const { kind, cause, start, end, nodes, peers } = fault.incident
-    const isSameTime =
-      start - silence.start <= SAME_START_MS && Math.abs(end - silence.end) <= 3 * SAME_START_MS
-    const wasLostBy = (side: readonly NamedNode[]): boolean =>
-      silence.peers.some(({ hostId }) => side.some((node) => node.hostId === hostId))
-    if (
-      !isSameTime ||
-      (kind !== 'cut-off' && cause !== 'mutual') ||
-      wasLostBy(nodes) === wasLostBy(peers)
-    )
-      return true
-    const sides = wasLostBy(peers)
-      ? { nodes: [...nodes, ...silence.nodes] }
-      : { peers: [...peers, ...silence.nodes] }
-    const incident = { ...fault.incident, kind: 'unreachable', cause: 'mutual', ...sides } as const
-    faults[index] = { incident, losses: [...fault.losses, ...losses], own: [] }
-    return false
-  })
-  return [...faults, ...joinSimultaneous(separate)]
-}
-
-/** A stall is an incident only if it caused a down. */
-function describeAbsence({
-  node,
-  cause,
-  from,
-  to: end,
-  entries,
-  losses,
-}: NodeAbsence): ChargedOutage[] {
-  const verdicts = losses.filter((loss) => loss.entries.length > 0)
-  const toOutage = (fields: Pick<Incident, 'start'> & Partial<Incident>): ChargedOutage[] => {
-    const evidence = [...entries, ...findBestEntry(losses)]
-    const incident = createIncident(
-      { kind: 'down', end, nodes: [node], cause, ...fields },
-      evidence,
-    )
-    return [{ incident, losses, own: entries }]
-  }
-  if (cause === 'stall')
-    return losses.length === 0
-      ? []
-      : toOutage({ start: from, millis: entries.reduce((sum, it) => sum + it.millis, 0) })
-  if (cause === 'stop' || cause === 'crash') return toOutage({ start: from })
-  if (cause === 'unknown' && losses.length === 0)
-    return toOutage({ kind: 'event', cause: 'agent.ready', start: end })
-  const start = Math.max(
-    from,
-    Math.min(
-      end,
-      findMin(verdicts, (loss) => loss.from),
-    ),
-  )
-  const known = verdicts.some((loss) => loss.cause === 'crash')
-    ? 'crash'
-    : cause === 'unknown'
-      ? ''
-      : cause
-  const isStartSeen = verdicts.some((loss) => loss.cause !== 'unmet')
-  return toOutage({
-    start,
-    cause: known,
-    ...(!isStartSeen && from > -Infinity && { startsAfter: from }),
-  })
-}
-
-/** Joins the outages of nodes that failed together, and the first starts of those that started together. */
-function joinSimultaneous(outages: readonly ChargedOutage[]): ChargedOutage[] {
-  const getKey = ({ incident: { kind, cause, startsAfter } }: ChargedOutage): string =>
-    `${kind} ${cause} ${startsAfter === undefined}`
-  const isSeparate = (
-    { incident }: ChargedOutage,
-    previous: ChargedOutage,
-    first: ChargedOutage,
-  ): boolean => {
-    const { kind, cause, start, end, startsAfter, nodes } = incident
-    if (nodes[0]?.hostId === first.incident.nodes[0]?.hostId) return true
-    const delay = start - previous.incident.start
-    if (kind === 'event') return delay > SAME_RETURN_MS
-    if (startsAfter !== undefined)
-      return startsAfter >= first.incident.start || delay > SAME_RETURN_MS
-    const spread = end === first.incident.end ? 0 : Math.abs(end - first.incident.end)
-    return (
-      start > first.incident.end ||
-      start - first.incident.start > (kind === 'down' ? SAME_START_MS : 10 * SAME_START_MS) ||
-      spread > (cause === 'stall' ? SAME_START_MS : SAME_RETURN_MS)
-    )
-  }
-  return [...Map.groupBy(outages, getKey).values()]
-    .flatMap((same) =>
-      splitWhere(
-        same.sort((a, b) => a.incident.start - b.incident.start),
-        isSeparate,
-      ),
-    )
-    .map((group) => {
-      const all = group.map(({ incident }) => incident)
-      const { incident: first } = group[0]
-      const fields = {
-        ...first,
-        end: first.kind === 'event' ? first.end : findMax(all, ({ end }) => end),
-        millis: findMax(all, ({ millis }) => millis),
-        nodes: all.flatMap(({ nodes }) => nodes),
-        peers: all.flatMap(({ peers }) => peers),
-        ...(first.startsAfter !== undefined && {
-          startsAfter: findMin(all, (it) => it.startsAfter ?? Infinity),
-        }),
-      }
-      const losses = group.flatMap((outage) => outage.losses)
-      return { incident: createIncident(fields, all), losses, own: group.flatMap(({ own }) => own) }
-    })
-}
-
 /** A link that both of its ends found broken is one incident, and so are links that broke together. */
 export function findBrokenLinks(testimonies: readonly Testimony[]): Incident[] {
   return findNetworkFaults(testimonies.flatMap(({ links }) => links)).map(
@@ -378,10 +194,4 @@ function groupBySubject(losses: readonly Loss[]): [HostId, Loss[]][] {
       ({ subject }) => subject.hostId,
     ),
   ]
-}
-
-/** Returns an entry whose time is certain, or else any. That decides whether the incident's are. */
-function findBestEntry(losses: readonly Loss[]): readonly Observation[] {
-  const certain = losses.find(({ entries }) => entries.some((it) => !it.isTimeUncertain))
-  return (certain ?? losses.find(({ entries }) => entries.length > 0))?.entries ?? []
 }
