@@ -4,6 +4,8 @@ import { tryParseJson } from '../../../base/wire/json.ts'
 import type { Millis } from '../../../base/machine.ts'
 import type { HostId } from '../../../gossip/identity.ts'
 
+const ZERO_CODE = 48
+
 export interface RecordedEntry {
   /** Epoch milliseconds, on the recording agent's `HistoryClock`. 0.14.0 used its wall clock. */
   readonly time: number
@@ -57,7 +59,17 @@ export function splitLines(text: string): string[] {
 
 /** Reads only a line's time, which is much cheaper than parsing it. NaN if the line is corrupt. */
 export function readTime(line: string): number {
-  return line.startsWith('[') ? Number(line.slice(1, line.indexOf(','))) : NaN
+  return line.startsWith('[') ? readInteger(line, 1) : NaN
+}
+
+/** Reads the integer at an index without allocating a string. NaN if there is none. */
+export function readInteger(text: string, start: number): number {
+  if (text[start] === '-') return -readInteger(text, start + 1)
+  let value = 0
+  let end = start
+  for (let digit; (digit = text.charCodeAt(end) - ZERO_CODE) >= 0 && digit <= 9; end++)
+    value = 10 * value + digit
+  return end === start ? NaN : value
 }
 
 /** @returns undefined if the line is corrupt */

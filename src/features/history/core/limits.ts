@@ -2,6 +2,7 @@
  * The rule of every limit of the history: the largest kind loses first, and it loses its shortest
  * entries, or its oldest if they have no length. So a flood displaces only its like.
  */
+import { at } from '../../../base/assert.ts'
 import type { Millis } from '../../../base/machine.ts'
 
 export interface Kind<T> {
@@ -37,16 +38,18 @@ export function applyLimit<T, K extends Kind<T>>(
       remaining -= size
       return { kind, kept: entries.slice(start), dropped: entries.slice(0, start) }
     }
-    const ranked = entries
-      .map((entry, index) => ({ entry, index, length: getLength(entry) }))
-      .sort((a, b) => b.length - a.length || b.index - a.index)
-    const { count, size } = takeWithin(ranked, share, ({ entry }) => measure(entry))
-    const indexes = new Set(ranked.slice(0, count).map(({ index }) => index))
+    const lengths = entries.map(getLength)
+    const ranked = lengths
+      .map((_, index) => index)
+      .sort((a, b) => (lengths[b] ?? 0) - (lengths[a] ?? 0) || b - a)
+    const { count, size } = takeWithin(ranked, share, (index) => measure(at(entries, index)))
+    const isKept = new Uint8Array(entries.length)
+    for (const index of ranked.slice(0, count)) isKept[index] = 1
     remaining -= size
     return {
       kind,
-      kept: entries.filter((_, index) => indexes.has(index)),
-      dropped: entries.filter((_, index) => !indexes.has(index)),
+      kept: entries.filter((_, index) => isKept[index] === 1),
+      dropped: entries.filter((_, index) => isKept[index] === 0),
     }
   })
 }

@@ -1,7 +1,7 @@
 /** Selects the lines of one topic from the text of its segments, and notes where entries are absent. */
 import type { Millis } from '../../../base/machine.ts'
 import { utf8Length } from '../../../base/utf8.ts'
-import { formatEntry, matchesFilter, parseEntry, readTime } from './entry.ts'
+import { formatEntry, matchesFilter, parseEntry, readInteger, readTime } from './entry.ts'
 import type { HistoryFilter, Topic } from './entry.ts'
 import { createGap, HOLE_EVENT, type Gap } from './gaps.ts'
 import { isUncompensatedStep } from './history-clock.ts'
@@ -73,7 +73,7 @@ export class TopicScan {
         continue
       }
       const line = text.slice(start, VALID_LINE.lastIndex)
-      const time = readTime(line)
+      const time = readInteger(text, start + 1)
       start += line.length + 1
       if (isCorrupt) this.addCorruption(time)
       isCorrupt = false
@@ -177,5 +177,5 @@ function measureLine(line: string): number {
 function readLength(line: string): Millis {
   return line.endsWith('"]')
     ? (parseEntry(line)?.millis ?? 0)
-    : Number(line.slice(line.lastIndexOf(',') + 1, -1))
+    : readInteger(line, line.lastIndexOf(',') + 1)
 }
