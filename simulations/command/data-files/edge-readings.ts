@@ -144,8 +144,9 @@ function surveyTable(
   if (!misfit && !named && isAdjacencyMatrix(readRows(text, separator, header), top, rowCount))
     misfit = refuseLine(top.line, `the file looks like an adjacency matrix. ${ACCEPTED_FORM}`)
   const all = candidates.map((each) => ({ ...each, distinct: new Set(each.cells) }))
+  const areRivalsFirst = all[3]?.index === 1
   const pairs = named
-    ? [...listPlausiblePairs(all.slice(0, 2)), ...listPlausiblePairs(all.slice(2), false)]
+    ? [...listPlausiblePairs(all.slice(0, 2)), ...listPlausiblePairs(all.slice(2), areRivalsFirst)]
     : listPlausiblePairs(all)
   const isAdjacent = ([one, other]: Pair) => named !== undefined || other.index === one.index + 1
   const shared = { separator, header, first, dictionaries, doubt }

@@ -9,10 +9,18 @@ import {
   renderSpreads,
   type Spread,
 } from '../../../simulations/command/report/spread-player.ts'
+import type { Check } from '../../../simulations/checkers/check.ts'
+import type { Fault, FaultStep } from '../../../simulations/engine/fault.ts'
+import type { VirtualHost } from '../../../simulations/engine/host.ts'
+import { createNodes, createScenario } from '../../../simulations/scenarios/built-in/cluster.ts'
 import { formatMeasureValue } from '../../../simulations/scenarios/measures/labels.ts'
+import { MeasuredRun } from '../../../simulations/scenarios/measures/measured.ts'
+import { listNodeStates } from '../../../simulations/scenarios/measures/node-states.ts'
 import { at } from '../../../src/base/assert.ts'
 import { Random } from '../../../src/base/random.ts'
 import { runCli } from '../../../src/cli/run.ts'
+import { NO_MEMBER } from '../../../src/gossip/table/members.ts'
+import { findMetadataEntry } from '../../../src/gossip/wire/metadata-set.ts'
 import { FakeContext } from '../../cli/fake-context.ts'
 import { AuditedUpdate, isRunning, parseTable, TELLTALE_PROTOCOL } from './audit.ts'
 import type { Plan, Row, Step } from './audit.ts'
@@ -261,5 +269,54 @@ test.each([3, 6])(
       }
       expect(drawPanel(panel, frames.at(-1) ?? 0).counts[1]).toEqual([reached, due].map(Number))
     }
+  },
+)
+
+test.each([1, 2, 3, 4, 5, 6])(
+  'the states of the agents in the run %i are those of their tables',
+  (seed) => {
+    const random = Random.from(seed)
+    const stops = random.sample(['crash', 'outage', 'drain', 'leave'] as const, 3)
+    const steps = stops.flatMap((kind, i): FaultStep[] => {
+      const nodes = [`n${i + 2}`]
+      const stopAt = 900 + random.int(400)
+      const back: Fault =
+        kind === 'leave' ? { kind: 'rejoin', nodes } : { kind: 'restart', nodes, disk: 'kept' }
+      return [
+        { at: stopAt, fault: { kind, nodes } },
+        { at: stopAt + 100 + random.int(2000), fault: back },
+      ]
+    })
+    steps.push({ at: 1000.5, fault: { kind: 'publish', node: 'n1', key: 'k', value: 'v' } })
+    const plan = { nodes: createNodes(8), steps, faultPhase: 0, recoveryPhase: 0, duration: 5000 }
+    const hosts = new Map<string, VirtualHost>()
+    const check: Check = { name: 'hosts', onStep: ({ host }) => void hosts.set(host.name, host) }
+    const run = new MeasuredRun(createScenario('stops', plan), seed, {
+      checked: false,
+      extraChecks: [() => check],
+    })
+    const holdsUpdate = (name: string): boolean => {
+      const table = hosts.get(name)?.node?.table
+      const index = table?.indexOfHost(hosts.get('n1')?.hostId ?? '') ?? NO_MEMBER
+      return (
+        index !== NO_MEMBER && findMetadataEntry(table?.metadata(index) ?? [], 'k') !== undefined
+      )
+    }
+    let compared = 0
+    while (run.step(50)) {
+      const { recorded } = run.measured
+      const update = recorded.propagations.find(({ kind }) => kind === 'fact')
+      for (const [name, states] of update ? listNodeStates(update, recorded) : []) {
+        const { state } = at(states, states.length - 1)
+        if (state === 'down') continue
+        expect([run.now, name, state]).toEqual([
+          run.now,
+          name,
+          holdsUpdate(name) ? 'knows' : 'lacks',
+        ])
+        compared++
+      }
+    }
+    expect(compared).toBeGreaterThan(400)
   },
 )

@@ -212,6 +212,7 @@ test.each<[string, typeof ALL_NAMES, string, (a: string, b: string, row: number)
 
 test.each([
   '20 1 2\n40 2 3',
+  'user,item,start,end\nAnn,7,100,120\nBob,7,130,150',
   '1 2 1 1700000000\n2 3 1 1700000020',
   'Room 1\t5\nRoom 2\t6',
   'road Ash;0 Hill;7\nroad Ash;0 Glen;6',
