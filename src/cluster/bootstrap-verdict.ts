@@ -26,7 +26,7 @@ const RULES = {
   'replace':         ['pass',    'pass',    'refuse',    'pass',   'pass'],
   /** `new` comes from a file or a variable, so it also applies after the loss of a disk. */
   'standing-new':    ['pass',    'pass',    diskRefuses, 'pass',   'pass'],
-  /** Another process holds the data directory, or an ephemeral agent's key, and may be about to stop. */
+  /** Another process holds the data directory, and may be about to stop. */
   'predecessor':     ['pass',    'pass',    'wait',      'pass',   'pass'],
   /** Likewise, but it stays. */
   'occupied':        ['pass',    'pass',    'refuse',    'pass',   'pass'],
@@ -48,11 +48,11 @@ const RULES = {
   'earlier-peer':    ['yield',   'pass',    'yield',     'pass',   'pass'],
   /** A program with this cluster name, which this one does not join, has a ring or is to have one. */
   'rival':           ['refuse',  'refuse',  'refuse',    'refuse', 'refuse'],
-  /** So has an instance that this one cannot see, because it has another user or home directory. */
+  /** So has an instance that this one cannot join: it has another user or home directory, or a keyring. */
   'hidden-peer':     [diskExits, diskExits, 'refuse',    'refuse', 'refuse'],
   /** This application's ring may be in a data directory whose instance does not run. */
   'stored-ring':     ['yield',   'yield',   'refuse',    'refuse', 'refuse'],
-  /** Another script has a ring with this cluster name on disk. */
+  /** A ring with this cluster name is on disk, and has rows or belongs to another script. */
   'stored-rival':    ['refuse',  'refuse',  'refuse',    'refuse', 'refuse'],
   /** The join token names a ring. It also does so after all ephemeral members were killed. */
   'token':           ['pass',    'pass',    'pass',      'refuse', 'refuse'],

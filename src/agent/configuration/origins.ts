@@ -92,7 +92,7 @@ function quoteForYaml(value: string): string {
  * Re-renders an `OperatorError` with each setting spelled the way the user gave it. Other errors
  * are returned unchanged.
  */
-export function renderErrorForOrigins(origins: Origins, error: unknown): unknown {
+export function renderErrorForOrigins<T>(origins: Origins, error: T): T | OperatorError {
   if (!(error instanceof OperatorError)) return error
   const { code, cause } = error
   const message = renderForOrigins(origins, error.unrendered.message)

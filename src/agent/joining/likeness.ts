@@ -12,18 +12,16 @@ interface Sign {
   readonly joinsAlways: boolean
   /** It leads an agent without a ring or stored peers to the other's ring. */
   readonly joinsWhileNew: boolean
-  /** The later one is refused if their rings differ. */
-  readonly forbidsTwoRings: boolean
 }
 
 /** The signs that two agents with one cluster name belong together, and what follows from each. */
 // oxfmt-ignore
 const SIGNS: readonly Sign[] = [
-  { holds: haveMet,               joinsAlways: true,  joinsWhileNew: false, forbidsTwoRings: false },
-  { holds: haveSameScript,        joinsAlways: true,  joinsWhileNew: false, forbidsTwoRings: true },
-  { holds: declareOneApplication, joinsAlways: false, joinsWhileNew: true,  forbidsTwoRings: true },
-  { holds: areReleasesInOnePlace, joinsAlways: false, joinsWhileNew: true,  forbidsTwoRings: true },
-  { holds: shareNameUnderPm2,     joinsAlways: false, joinsWhileNew: true,  forbidsTwoRings: true },
+  { holds: haveMet,               joinsAlways: true,  joinsWhileNew: false },
+  { holds: haveSameScript,        joinsAlways: true,  joinsWhileNew: false },
+  { holds: declareOneApplication, joinsAlways: false, joinsWhileNew: true },
+  { holds: areReleasesInOnePlace, joinsAlways: false, joinsWhileNew: true },
+  { holds: shareNameUnderPm2,     joinsAlways: false, joinsWhileNew: true },
 ]
 
 function hasSign(
@@ -77,11 +75,10 @@ export function yieldsTo(self: LocalIdentity, older: LocalIdentity): boolean {
 }
 
 /**
- * Agents that share one of these names would be peers if they saw each other: they run one file, or
- * one script or application in one place. Every test runs the file of its runner, so that is no sign.
- * Nor is a path without its package: unrelated containers on one network have the same.
+ * Names a program across users: by its file, and by its script or `application` in one place. A file
+ * includes its package, because unrelated containers on one network have the same paths.
  */
-export function listMarkNames(identity: LocalIdentity): string[] {
+export function listProgramNames(identity: LocalIdentity): string[] {
   const { cluster, scriptId, application, dataParent } = identity
   const file = findOwnFile(identity)
   const place = identity.link ?? identity.directory
@@ -99,16 +96,10 @@ function findOwnFile({ program, script = program }: LocalIdentity): string | und
   return file.includes(`${sep}node_modules${sep}`) ? undefined : file
 }
 
-/** Whether a new instance of the one would join the other, so that they must not have two rings. */
-export function areOneProgram(a: LocalIdentity, b: LocalIdentity): boolean {
-  if (a.cluster !== b.cluster) return false
-  if (findOwnFile(a) !== undefined) return hasSign('forbidsTwoRings', a, b)
-  return listMarkNames(a).some((name) => listMarkNames(b).includes(name))
-}
-
 /**
  * Names a program with `new` in every release and working directory. Without a cluster name or a
- * package, only its path identifies a script. A runner counts only in its own data directories.
+ * package, only its path identifies a script. A test runner's file identifies no program, so its
+ * working directory is used too.
  */
 export function identifyProgram(identity: LocalIdentity): string | undefined {
   const { cluster, script, scriptId, project, dataParent } = identity
@@ -144,7 +135,7 @@ function canBootstrapTogether(a: LocalIdentity, b: LocalIdentity): boolean {
   return a.expect === b.expect || a.expect === 0 || b.expect === 0
 }
 
-export function haveMet(a: LocalIdentity, b: LocalIdentity): boolean {
+function haveMet(a: LocalIdentity, b: LocalIdentity): boolean {
   const knows = ({ peers = [] }: LocalIdentity, { hostId }: LocalIdentity): boolean =>
     hostId !== undefined && peers.includes(hostId)
   return knows(a, b) || knows(b, a)

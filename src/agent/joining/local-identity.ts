@@ -1,7 +1,9 @@
 /** Describes the program in which an agent runs, for the other agents on this machine. */
+import { hash } from 'node:crypto'
 import { realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, relative, resolve, sep } from 'node:path'
 import * as v from 'valibot'
+import { splitAddress } from '../../base/address.ts'
 import { getClusterId } from '../../cluster/record/record.ts'
 import { DEFAULT_CLUSTER_NAME } from '../../gossip/identity.ts'
 import type { Configuration } from '../configuration/configuration.ts'
@@ -29,8 +31,10 @@ const LocalIdentitySchema = v.object({
   /** Whether the agent has no ring, and started without stored peers. */
   isNew: v.optional(v.boolean()),
   hasRing: v.optional(v.boolean()),
-  /** Whether the agent may get a ring without looking for the others again. */
+  /** For 0.14.0: whether the agent may get a ring without looking for the others again. */
   isBootstrapping: v.optional(v.boolean()),
+  /** Absent in an agent of 0.14.0. */
+  hasClaim: v.optional(v.boolean()),
   /** The setting of that name. */
   expect: v.optional(v.number()),
   /** May be absent while the agent has neither a stored identity nor a ring. */
@@ -47,7 +51,7 @@ const LocalIdentitySchema = v.object({
   /** The setting of that name. */
   application: v.optional(v.string()),
   ringId: v.optional(v.string()),
-  /** The absolute path. Absent for an ephemeral agent, and in a file that 0.12.0 left. */
+  /** The absolute path. Absent for an ephemeral agent. */
   dataDir: v.optional(v.string()),
   /** Whether the agent has the loopback key. */
   loopbackKey: v.optional(v.boolean()),
@@ -114,6 +118,15 @@ export function isOlder(a: Registration, b: Registration): boolean {
   return a.since < b.since || (a.since === b.since && a.address < b.address)
 }
 
+export function getPort({ address }: Pick<Registration, 'address'>): number {
+  return splitAddress(address)?.port ?? 0
+}
+
+/** Returns a hash that is short enough for the name of a socket. */
+export function shorten(text: string): string {
+  return hash('sha256', text).slice(0, 12)
+}
+
 export function isNamed({ cluster }: Pick<LocalIdentity, 'cluster'>): boolean {
   return cluster !== DEFAULT_CLUSTER_NAME
 }
@@ -122,7 +135,7 @@ export function isPm2Container(path: string): boolean {
   return PM2_CONTAINER_PATTERN.test(basename(path))
 }
 
-/** Unrelated applications share the default cluster name, so their package or script is added to it. */
+/** Returns the cluster name, and for the default one also the package or the script's file name. */
 export async function identifyApplication(cluster: string): Promise<string> {
   if (isNamed({ cluster })) return cluster
   const script = findScript(process.argv[1] ?? '', process.env)

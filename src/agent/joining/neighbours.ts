@@ -2,26 +2,24 @@
  * Derives the observations for the bootstrap verdict from what an agent sees of the others on its machine, and
  * words them. No guess tells a worker from a staging copy, so the way out is the user's choice.
  */
-import type { Address } from '../../base/machine.ts'
 import { msg, setting, type MessageText } from '../../base/text/message.ts'
+import type { Claim } from './claim-rules.ts'
 import {
   areInOnePlace,
   declareOneApplication,
-  areOneProgram,
-  haveMet,
   isUncertainJoin,
   areLookalikes,
   selectPeers,
   yieldsTo,
 } from './likeness.ts'
-import { isOlder, type LocalIdentity, type Registration } from './local-identity.ts'
+import { getPort, isOlder, type LocalIdentity, type Registration } from './local-identity.ts'
 import { createObservation, type HostObservation } from './observation.ts'
 
 const GIVE_UP_RING = 'If you no longer need that ring and its rows, move its data directories away'
 const KEEP_APART = msg`For a separate ring, as in a test, give this agent its own ${setting('cluster', 'NAME')}`
 
 /** @param running the others, oldest first */
-export function sortNeighbours(self: Registration, running: readonly Registration[]) {
+export function classifyNeighbours(self: Registration, running: readonly Registration[]) {
   const peers = selectPeers(self, running)
   return {
     peers,
@@ -35,76 +33,69 @@ export function sortNeighbours(self: Registration, running: readonly Registratio
   }
 }
 
-/** @param isEmbedded false for the command, whose neighbours are other clusters on purpose */
-export function describeRunning(
+/**
+ * Observes the agents whose ring this one is to join, and the rings of those that only look alike.
+ * @param isEmbedded false for the command, whose neighbours are other clusters on purpose
+ */
+export function observeNeighbours(
   self: Registration,
   running: readonly Registration[],
   isEmbedded: boolean,
 ): HostObservation[] {
-  const { leaders, lookalikes } = sortNeighbours(self, running)
-  // Of two programs that start together, only the younger gives way.
-  const isRival = (each: Registration): boolean =>
-    each.cluster === self.cluster &&
-    (each.hasRing === true || (each.expect !== 0 && isOlder(each, self)))
+  const { leaders, lookalikes } = classifyNeighbours(self, running)
   const ifHung = 'If that process hangs, restart it'
+  const withRing = lookalikes.filter((each) => each.cluster === self.cluster && each.hasRing)
   return [
     ...leaders.map((each) =>
       each.hasRing === true
         ? createObservation('peer-ring', `${describeAgent(each)} has a ring`, ifHung)
         : createObservation('earlier-peer', `${describeAgent(each)} has started earlier`, ifHung),
     ),
-    ...(isEmbedded ? lookalikes.filter(isRival) : []).map((each) => {
-      const what = `${describeAgent(each)} has the same cluster name`
-      return createObservation('rival', what, adviseOnLookalike(self, each))
-    }),
+    ...(isEmbedded ? withRing : []).map((each) => describeLookalike(self, each)),
   ]
 }
 
 /**
- * Returns the instances of this program that have another ring, or may be getting one. Only a recovery
- * separates former members, and they must meet, so that the new ring fences those that it has removed.
- *
- * @param ringHosts the nodes that this agent's stored ring names
+ * Observes the holders of claims that an agent without a ring will not join.
+ * @param self undefined without discovery, which joins none of them
  */
-export function selectOtherRings(
-  self: Registration,
+export function observeHolders(
+  own: Claim,
+  self: Registration | undefined,
   running: readonly Registration[],
-  ringHosts: readonly string[],
-): Registration[] {
-  const isFormerPeer = (each: Registration): boolean =>
-    ringHosts.includes(each.hostId ?? '') || (each.ephemeral === true && haveMet(self, each))
-  const related = [self, ...running.filter(isFormerPeer)].map(({ ringId }) => ringId)
-  const hasOtherRing = (each: Registration): boolean =>
-    each.ringId === undefined
-      ? each.isBootstrapping === true && !isFormerPeer(each)
-      : !related.includes(each.ringId)
-  return running.filter((each) => hasOtherRing(each) && areOneProgram(self, each))
+  holders: readonly Claim[],
+): (HostObservation & { readonly holder: Claim })[] {
+  const lookalikes = self ? classifyNeighbours(self, running).lookalikes : []
+  return holders.flatMap((holder) => {
+    const other = running.find((each) => getPort(each) === holder.port)
+    if (self && other)
+      return lookalikes.includes(other) ? { ...describeLookalike(self, other), holder } : []
+    const observation = createObservation(
+      holder.program === own.program ? 'hidden-peer' : 'rival',
+      describeHolder(holder, running),
+      msg`To join it, run both under one user with one writable home directory. If it has
+        ${setting('new')} or ${setting('join')}, give this agent ${setting('join', 'FILE')}`,
+      'If ~/.murmur was deleted, wait a minute for that agent to restore it, or restart it',
+      KEEP_APART,
+    )
+    return { ...observation, holder }
+  })
 }
 
-/** A running instance of this program that has another ring, or may be getting one. */
-export interface OtherRing {
-  readonly address: Address
-  /** A clause without a full stop. */
-  readonly what: string
-  readonly kind: 'stored' | 'ephemeral' | 'unknown'
+function describeLookalike(self: Registration, other: Registration): HostObservation {
+  const what = `${describeAgent(other)} has the same cluster name`
+  return createObservation('rival', what, adviseOnLookalike(self, other))
 }
 
-const MAY_BOOTSTRAP = 'may be bootstrapping another one'
-
-export function describeOtherRing(other: Registration): OtherRing {
-  const { address, dataDir, ephemeral = false, ringId } = other
-  if (ringId === undefined)
-    return { address, what: `${describeAgent(other)} ${MAY_BOOTSTRAP}`, kind: 'unknown' }
-  const source = dataDir === undefined ? '' : `, from ${dataDir}`
-  const what = `${describeAgent(other)} runs with another one${source}`
-  return { address, what, kind: ephemeral ? 'ephemeral' : 'stored' }
-}
-
-export function describeHiddenRing(address: Address, isUnknown: boolean): OtherRing {
-  const agent = `the agent at ${address}, under another user or home directory,`
-  return isUnknown
-    ? { address, what: `${agent} ${MAY_BOOTSTRAP}`, kind: 'unknown' }
-    : { address, what: `${agent} runs this program with another one`, kind: 'stored' }
+/** Returns a clause without a full stop. */
+export function describeHolder(holder: Claim, running: readonly Registration[]): string {
+  const { stage, pid, port } = holder
+  const other = running.find((each) => getPort(each) === port)
+  const at = port === 0 ? 'another agent' : `the agent at port ${port}`
+  const agent = other ? describeAgent(other) : `${at}${pid === 0 ? '' : ` (process ${pid})`}`
+  const state = stage === 'ring' ? 'runs another ring' : 'may be starting another ring'
+  const source = other?.dataDir === undefined ? '' : `, from ${other.dataDir}`
+  return `${agent} ${state} with this cluster name${source}`
 }
 
 /** @param stored the last agent of each data directory that has a named ring */
@@ -146,21 +137,12 @@ export function describeStoredRing(
   )
 }
 
-export function describeHiddenPeer(address: Address): HostObservation {
-  return createObservation(
-    'hidden-peer',
-    `the agent at ${address} runs this program under another user or home directory, or ~/.murmur was deleted`,
-    'Stop that agent, or run all instances under one user, with one writable home directory on this host',
-    KEEP_APART,
-  )
-}
-
 /** Returns a warning if discovery may have joined two applications, or split one. */
 export function describeDoubt(
   self: Registration,
   running: readonly Registration[],
 ): MessageText | undefined {
-  const { peers, lookalikes } = sortNeighbours(self, running)
+  const { peers, lookalikes } = classifyNeighbours(self, running)
   const uncertainPeer = peers.find((each) => isUncertainJoin(self, each))
   if (uncertainPeer !== undefined)
     return msg`This agent joins ${describeAgent(uncertainPeer)}, although their scripts or working
@@ -173,8 +155,8 @@ export function describeDoubt(
     self.ephemeral === true || lookalike.ephemeral === true
       ? ''
       : ', move away the data directories of the one whose rows you do not need'
-  return msg`This agent does not join ${describeAgent(lookalike)}. If their rings are separate, locks
-    are not shared: both can hold the same lock. ${adviseOnLookalike(self, lookalike)} To give up a ring,
+  return msg`This agent does not join ${describeAgent(lookalike)}. Unless they are in one ring, they
+    share no locks or rows. ${adviseOnLookalike(self, lookalike)} To give up a ring,
     stop both programs${dropRing}, and start them again. A new cluster name needs new data directories.`
 }
 

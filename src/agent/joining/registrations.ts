@@ -1,24 +1,28 @@
-/**
- * The files through which the agents of one user know of each other: a registration for each agent
- * that runs, and one for each data directory in which an application has stored a named ring.
- */
-import { createHash } from 'node:crypto'
+/** The files through which the running agents of one user find each other. */
+import { readdirSync, readFileSync } from 'node:fs'
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join, sep } from 'node:path'
+import * as v from 'valibot'
 import { isLoopback, splitAddress } from '../../base/address.ts'
 import type { Address } from '../../base/machine.ts'
+import { tryParseJson } from '../../base/wire/json.ts'
 import { readJsonFile, replaceFile } from '../disk/atomic-file.ts'
-import { hasLeftMarker, readNodeManifest } from '../disk/node-manifest.ts'
 import { PRIVATE_DIRECTORY_MODE } from '../disk/private-files.ts'
 import { probeTcpPort } from '../net/tcp-probe.ts'
-import { isOlder, RegistrationSchema, resolveLinks, type Registration } from './local-identity.ts'
+import {
+  getPort,
+  isOlder,
+  RegistrationSchema,
+  resolveLinks,
+  type Registration,
+} from './local-identity.ts'
 
 /** Gossip ports start at 7946 and API ports at 7980, which leaves room for this many agents. */
 export const MAX_LOCAL_AGENTS = 34
 
 export function getRegistrationPath(home: string, address: Address): string {
-  return join(home, 'neighbours', `${splitAddress(address)?.port ?? 0}.json`)
+  return join(home, 'neighbours', `${getPort({ address })}.json`)
 }
 
 export async function writeRegistration(path: string, content: Registration): Promise<void> {
@@ -40,6 +44,19 @@ export async function readRunning(home: string, probes: boolean): Promise<Regist
   return found.toSorted((a, b) => (isOlder(a, b) ? -1 : 1))
 }
 
+/** Like `readRunning` without probes, for a decision that cannot wait. */
+export function listRegistered(home: string | undefined): Registration[] {
+  const folder = join(home ?? '', 'neighbours')
+  const found = (home === undefined ? [] : listFolder(folder)).flatMap((name) => {
+    const text = name.endsWith('.json')
+      ? attempt(() => readFileSync(join(folder, name), 'utf8'))
+      : ''
+    const { success, output } = v.safeParse(RegistrationSchema, tryParseJson(text ?? ''))
+    return success && hasProcess(output.pid) ? output : []
+  })
+  return found.toSorted((a, b) => (isOlder(a, b) ? -1 : 1))
+}
+
 export function isTemporary(path: string): boolean {
   return [tmpdir(), resolveLinks(tmpdir())].some((root) => path.startsWith(join(root, sep)))
 }
@@ -49,21 +66,7 @@ export function isLasting(dataDir: string | undefined, home: string): dataDir is
   return dataDir !== undefined && (!isTemporary(dataDir) || isTemporary(home))
 }
 
-export async function recordStoredRing(home: string, content: Registration): Promise<void> {
-  const { dataDir } = content
-  if (!isLasting(dataDir, home)) return
-  const name = createHash('sha256').update(dataDir).digest('hex').slice(0, 32)
-  await writeRegistration(join(home, 'rings', `${name}.json`), content)
-}
-
-/** Returns the last agent of each directory that still has its ring. It may be mounted again later. */
-export function readStoredRings(home: string): Promise<Registration[]> {
-  const hasItsRing = async ({ dataDir = '', ringId }: Registration): Promise<boolean> =>
-    (await readNodeManifest(dataDir))?.ringId === ringId && !hasLeftMarker(dataDir)
-  return readFolder(join(home, 'rings'), hasItsRing, false)
-}
-
-async function readFolder(
+export async function readFolder(
   folder: string,
   isValid: (registration: Registration) => Promise<boolean>,
   deletesOthers: boolean,
@@ -80,10 +83,19 @@ async function readFolder(
   return found.flat()
 }
 
-function hasProcess(pid: number): boolean {
+export function listFolder(path: string): string[] {
+  return attempt(() => readdirSync(path)) ?? []
+}
+
+export function hasProcess(pid: number): boolean {
+  return attempt(() => process.kill(pid, 0)) ?? false
+}
+
+/** Returns undefined if the action throws. */
+export function attempt<T>(action: () => T): T | undefined {
   try {
-    return process.kill(pid, 0)
+    return action()
   } catch {
-    return false
+    return undefined
   }
 }

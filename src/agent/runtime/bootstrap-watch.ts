@@ -19,7 +19,7 @@ const WARNING_DELAY_MS: Millis = 5000
 export function watchBootstrap(
   host: Pick<Host, 'scope' | 'node' | 'warn' | 'configuration' | 'findings'>,
   sources: ApiSources,
-  { observations, observeHost, localPeers }: AgentComponents,
+  { observations, observeHost, localPeers, claim }: AgentComponents,
 ): void {
   const { scope, node, configuration, findings } = host
   const { origins, expect, ephemeral, seeds } = configuration
@@ -44,12 +44,16 @@ export function watchBootstrap(
     void localPeers?.showBootstrap(isFree || sources.ring().votedDigest !== '', node.self)
   }
   report(observations)
-  if (reported === '[]' && localPeers === undefined) return
+  if (reported === '[]' && localPeers === undefined && claim === undefined) return
   const interval = expect === 0 ? IDLE_POLL_INTERVAL_MS : POLL_INTERVAL_MS
   const stopPolling = scope.every(interval, async () => {
     // An ephemeral node loses its record if it starts over.
     if (hasRing() && !ephemeral) stopPolling()
     if (hasRing()) return
+    // The node has lost its ring, or has withdrawn its vote.
+    const stage = claim?.isHeld === true ? claim.own.stage : undefined
+    if (stage === 'ring' || (stage === 'vote' && sources.ring().votedDigest === ''))
+      claim?.release()
     const observed = await observeHost()
     if (!scope.isClosed && !hasRing()) report(observed)
   })

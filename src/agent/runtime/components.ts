@@ -11,6 +11,7 @@ import type { Log } from '../events/log.ts'
 import type { Host, NodeMachine, TransportEncryption } from '../feature.ts'
 import type { LocalPeers } from '../joining/local-discovery.ts'
 import type { Observer, HostObservation } from '../joining/observation.ts'
+import type { RingClaim } from '../joining/ring-claim.ts'
 import type { LoadedFeatures } from '../loaded-features.ts'
 import type { Resolver } from '../net/seeds.ts'
 import type { AgentTransport } from '../net/transport.ts'
@@ -77,6 +78,8 @@ export interface AgentComponents extends CoreComponents {
   readonly isTokenSelfAddressed: boolean
   /** Set if the seeds come from local discovery, and not from the settings or a join token. */
   readonly localPeers: LocalPeers | undefined
+  /** Set for an embedded agent without `bind` and `seeds`, and for any ephemeral one with `new`. */
+  readonly claim: RingClaim | undefined
   /** The node itself, or a feature's wrapper around it. */
   readonly machine: NodeMachine
   /** Undefined if authentication is disabled. */

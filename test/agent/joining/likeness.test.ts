@@ -1,8 +1,7 @@
 import { expect, test } from '@jest/globals'
 import {
-  listMarkNames,
+  listProgramNames,
   areLookalikes,
-  areOneProgram,
   identifyProgram,
   selectPeers,
   yieldsTo,
@@ -149,42 +148,17 @@ test.each([
   { project: 'shop', isShared: true },
   { project: 'blog', isShared: false },
 ])(
-  'containers of shop and $project with one path for their scripts share a mark: $isShared',
+  'containers of shop and $project with one path for their scripts share a name: $isShared',
   ({ project, isShared }) => {
     const [shop = [], other = []] = ['shop', project].map((name) =>
-      listMarkNames(createAgent('/app/index.js', { project: name })),
+      listProgramNames(createAgent('/app/index.js', { project: name })),
     )
     expect(shop.some((name) => other.includes(name))).toBe(isShared)
   },
 )
 
-test("two tests share no mark, although both run their runner's file", () => {
-  expect(listMarkNames(createAgent('/app/node_modules/jest/bin/jest.js'))).toEqual([])
-})
-
-const RUNNER = '/app/node_modules/jest/bin/jest.js'
-const WEB = { ...SHOP, scriptId: 'shop:web.js' }
-
-test.each<[string, LocalIdentity, LocalIdentity, boolean]>([
-  ['one file', createAgent('/a', { directory: '/y' }), createAgent('/a'), true],
-  ['two releases in one place', createAgent('/a', SHOP), createAgent('/b', SHOP), true],
-  [
-    'one application',
-    createAgent('/a', { ...SHOP, application: 'shop' }),
-    createAgent('/b', { ...WEB, application: 'shop' }),
-    true,
-  ],
-  [
-    'one name under PM2',
-    createAgent('/a', { ...SHOP, program: PM2 }),
-    createAgent('/b', { ...WEB, program: PM2 }),
-    true,
-  ],
-  ['two scripts', createAgent('/a', SHOP), createAgent('/b', WEB), false],
-  ['two cluster names', createAgent('/a', SHOP), createAgent('/a'), false],
-  ['two tests of one runner', createAgent(RUNNER), createAgent(RUNNER), false],
-])('whether two rings are forbidden, for %s', (_, a, b, expected) => {
-  expect([areOneProgram(a, b), areOneProgram(b, a)]).toEqual([expected, expected])
+test("two tests share no name, although both run their runner's file", () => {
+  expect(listProgramNames(createAgent('/app/node_modules/jest/bin/jest.js'))).toEqual([])
 })
 
 test.each([

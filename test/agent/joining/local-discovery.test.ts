@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { once } from 'node:events'
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type AddressInfo, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,6 +8,7 @@ import { openDataDirectory } from '../../../src/agent/disk/data-directory.ts'
 import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.ts'
 import { LocalPeers } from '../../../src/agent/joining/local-discovery.ts'
 import type { LocalIdentity } from '../../../src/agent/joining/local-identity.ts'
+import { recordStoredRing } from '../../../src/agent/joining/stored-rings.ts'
 import { judgeBootstrap } from '../../../src/cluster/bootstrap-verdict.ts'
 
 const agents: LocalPeers[] = []
@@ -37,7 +38,7 @@ async function register(script: string, fields: Partial<LocalIdentity> = {}) {
   const address = `127.0.0.1:${await listen()}`
   const common = { cluster: 'shop', scriptId: 'app.js', ephemeral: true, isNew: true, expect: 1 }
   const identity = { ...common, program: script, script, ...fields }
-  const options = { home: folder, address, defaultAddress: '127.0.0.1:1', isEmbedded: true }
+  const options = { home: folder, address, isEmbedded: true }
   const local = await LocalPeers.discover(identity, options)
   agents.push(local)
   const trigger = identity.expect === 1 ? 'alone' : 'together'
@@ -51,6 +52,8 @@ async function register(script: string, fields: Partial<LocalIdentity> = {}) {
     verdict: identity.expect === 0 || identity.hasRing === true ? 'join' : await judge(),
     judge,
     registerRing: (hostId: string, ringId: string) => local.setRing({ hostId, ringId }),
+    recordRing: (ringId: string, kind = { isDiscovered: true, hasRows: false }) =>
+      recordStoredRing(folder, { ...local.self, ringId }, kind),
     unregister: () => local.unregister(),
   }
 }
@@ -66,7 +69,7 @@ test('an agent that cannot register starts alone, with a warning', async () => {
   writeFileSync(join(folder, 'file'), '')
   const home = join(folder, 'file', 'below')
   const address = '127.0.0.1:1'
-  const options = { home, address, defaultAddress: address, isEmbedded: false }
+  const options = { home, address, isEmbedded: false }
   const peers = await LocalPeers.discover(identity, options)
   expect([peers.seeds, await peers.observe()]).toEqual([[], []])
   expect(peers.doubt).toBeDefined()
@@ -146,7 +149,6 @@ const RING = { isNew: false, hasRing: true, ringId: 'a' }
 test.each([
   { running: RING, starting: {}, isRefused: true },
   { running: RING, starting: { expect: 3 }, isRefused: true },
-  { running: {}, starting: {}, isRefused: true },
   { running: { expect: 0 }, starting: {}, isRefused: false },
   { running: RING, starting: { expect: 0 }, isRefused: false },
   { running: RING, starting: { ...RING, ringId: 'b' }, isRefused: false },
@@ -164,13 +166,6 @@ test.each([
     expect(verdict === 'rival').toBe(isRefused)
   },
 )
-
-test('of two scripts that start together, exactly one is refused', async () => {
-  const both = await Promise.all(
-    ['web', 'worker'].map((name) => register(name, { scriptId: name })),
-  )
-  expect(both.filter(({ verdict }) => verdict === 'rival')).toHaveLength(1)
-})
 
 test('a further instance joins its peers although their ring has a lookalike', async () => {
   await register('/worker', { scriptId: 'worker', ...RING })
@@ -195,13 +190,11 @@ test.each([
   { left: 'an empty node', verdict: 'bootstrap' },
   { left: 'a ring', verdict: 'stored-ring' },
   { left: 'a lock', verdict: 'stored-ring' },
-  { left: 'an unknown directory', verdict: 'stored-ring' },
 ])(
   'after an earlier instance with a disk has left $left, the verdict is $verdict',
   async ({ left, verdict }) => {
     const dataDir = join(folder, 'data')
-    const known = left === 'an unknown directory' ? {} : { dataDir }
-    const first = await register('/web', { ephemeral: false, ...known })
+    const first = await register('/web', { ephemeral: false, dataDir })
     const second = await register('/web')
     const opened = left === 'nothing' ? undefined : await openDataDirectory(dataDir, 'shop')
     const node = { cluster: 'shop', hostId: 'a', generation: 1, keepsRows: false }
@@ -239,7 +232,7 @@ test.each([
     await (await openDataDirectory(dataDir, 'shop')).database.close()
     const node = { cluster: 'shop', hostId: 'web', generation: 1, keepsRows: false }
     await writeNodeManifest(dataDir, { ...node, hasRing: true, ringId: 'a' })
-    await Promise.all([web.registerRing('web', 'a'), web.unregister()])
+    await Promise.all([web.recordRing('a'), web.unregister()])
     const before = tmpdir()
     const temporary = join(folder, 'temporary')
     process.env['TMPDIR'] = temporary
@@ -265,7 +258,7 @@ test.each([
     const place = { ephemeral: false, directory: '/1', dataParent: '/1' }
     const dataDir = join(folder, 'data')
     const web = await register('/web', { ...place, scriptId: 'web', dataDir })
-    await Promise.all([web.registerRing('web', 'a'), web.unregister()])
+    await Promise.all([web.recordRing('a'), web.unregister()])
     await (await openDataDirectory(dataDir, 'shop')).database.close()
     const node = { cluster: 'shop', hostId: 'web', generation: 1, keepsRows: false }
     await writeNodeManifest(dataDir, { ...node, hasRing: true, ringId })
@@ -275,11 +268,39 @@ test.each([
   },
 )
 
+test.each([
+  { change: 'nothing', verdict: 'stored-rival' },
+  { change: 'a ring of `new`', isDiscovered: false, verdict: 'stored-rival' },
+  { change: 'the default name', cluster: 'murmuration', verdict: 'stored-rival' },
+  {
+    change: 'another script of that name',
+    cluster: 'murmuration',
+    script: '/blog',
+    verdict: 'bootstrap',
+  },
+  { change: 'no store', hasRows: false, verdict: 'bootstrap' },
+  { change: 'no disk', fields: { ephemeral: true, dataDir: undefined }, verdict: 'bootstrap' },
+  { change: 'a running peer', isRunning: true, verdict: 'earlier-peer' },
+])(
+  'beside the rows of an earlier release, the verdict with $change is $verdict',
+  async ({ cluster = 'shop', script = '/web', hasRows = true, isDiscovered = true, ...rest }) => {
+    const dataDir = join(folder, 'data')
+    const web = await register('/web', { cluster, ephemeral: false, dataDir })
+    await web.recordRing('a', { isDiscovered, hasRows })
+    if (rest.isRunning !== true) await web.unregister()
+    mkdirSync(dataDir)
+    const node = { cluster, hostId: 'web', generation: 1, keepsRows: hasRows }
+    await writeNodeManifest(dataDir, { ...node, hasRing: true, ringId: 'a' })
+    const own = { cluster, ephemeral: false, dataDir: join(folder, 'own'), ...rest.fields }
+    expect((await register(script, own)).verdict).toBe(rest.verdict)
+  },
+)
+
 test('an instance that has voted for a first record goes ahead of an older one', async () => {
   const older = await register('/web')
   const identity = { cluster: 'shop', program: '/web', script: '/web', isNew: true, expect: 1 }
   const address = `127.0.0.1:${await listen()}`
-  const options = { home: folder, address, defaultAddress: '127.0.0.1:1', isEmbedded: true }
+  const options = { home: folder, address, isEmbedded: true }
   const voter = await LocalPeers.discover(identity, { ...options, hasVoted: true })
   agents.push(voter)
   expect([await voter.observe(), await older.judge()]).toEqual([[], 'earlier-peer'])

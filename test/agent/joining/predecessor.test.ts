@@ -74,6 +74,10 @@ test('a program takes a free directory of the same ring without a wait', async (
 test('an abort ends the wait for a predecessor', async () => {
   const controller = new AbortController()
   const abort = (): void => controller.abort('enough')
-  const wait = new PredecessorWait(configurationOf({ new: true }), abort, controller.signal)
+  const wait = new PredecessorWait({
+    configuration: configurationOf({ new: true }),
+    warn: abort,
+    signal: controller.signal,
+  })
   await expect(wait.pauseForDirectory('missing')).rejects.toBe('enough')
 })

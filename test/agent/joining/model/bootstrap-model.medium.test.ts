@@ -1,4 +1,4 @@
-/** Programs that are meant to share a ring never run in two, and an ordinary start ends with one. */
+/** The programs of one user and cluster name never run two rings, and an ordinary start ends with one. */
 import { expect, test } from '@jest/globals'
 import { sample } from '../../../harness/soak.ts'
 import { drawCase } from './draw.ts'
@@ -8,29 +8,29 @@ const SEEDS = Array.from({ length: sample(10_000, 1500) }, (_, index) => index +
 /** The search ends at its first find. The rarest defect shows in about one of 3,000 cases. */
 const MAX_SEARCHED_CASES = 30_000
 
-function areMeantToShare(machines: Machines, { program: a }: Process, { program: b }: Process) {
-  if (a.seeds !== undefined) return true
-  if (a.host !== b.host) return false
-  if (a.directory === b.directory) return true
-  // Without a name or a package, only its path identifies a script.
-  const isSameFile = (a.folder ?? a.directory) === (b.folder ?? b.directory)
-  if (a.script === b.script && (isSameFile || a.cluster === 'shop')) return true
-  // Other scripts are never joined, but one that has their name must not run beside them.
-  return a.cluster === 'shop' && !machines.areRecordsLost
+/** The rule as the manual states it. No program has a package. */
+function mustShareRing(machines: Machines, a: Process, b: Process): boolean {
+  if (a.program.seeds !== undefined) return !machines.isExempt
+  if (a.program.host !== b.program.host) return false
+  const isOneUser = (a.account === 'sudo') === (b.account === 'sudo')
+  return a.self.script === b.self.script || (isOneUser && a.program.cluster === 'shop')
 }
 
 function run(seed: number, defect?: Defect) {
   const drawn = drawCase(seed)
-  const violations = new Set<'two rings' | 'refused' | 'no ring'>()
+  const violations = new Set<'two rings' | 'halted' | 'refused' | 'no ring'>()
   const machines = new Machines(drawn, defect, (now) => {
     const members = now.alive.filter(({ phase, ring }) => phase === 'running' && ring !== undefined)
     const isSplit = members.some((a) =>
-      members.some((b) => a.ring !== b.ring && areMeantToShare(now, a, b)),
+      members.some((b) => a.ring !== b.ring && mustShareRing(now, a, b)),
     )
-    if (isSplit && !now.isExempt) violations.add('two rings')
+    if (isSplit) violations.add('two rings')
   })
   for (const step of drawn.steps) machines.apply(step)
+  machines.apply({ kind: 'resume', target: 0 })
   machines.settle()
+  // Without a race, a rival is refused or waits before it has a ring.
+  if (machines.hasHalted && !machines.hasRaced) violations.add('halted')
   if (!drawn.isOrdinary) return { violations: [...violations], reasons: machines.reasons }
   // An instance cannot change its directory, so it names a restart if its ring is in another.
   const hasRing = machines.processes.some(({ ring, program }) => ring && !program.ephemeral)
@@ -55,18 +55,16 @@ test('no case ends with two rings, and each ordinary one ends with one', () => {
 })
 
 test.each<[Defect, string]>([
-  ['predecessor', 'two rings'],
-  ['hidden-peer', 'two rings'],
-  ['stored-rival', 'two rings'],
+  ['stored unclaimed', 'two rings'],
+  ['learnt unclaimed', 'two rings'],
   ['former-member', 'two rings'],
   ['token', 'two rings'],
+  ['hidden-peer', 'halted'],
+  ['peer-ring', 'halted'],
+  ['rival', 'halted'],
   // The second ring is stored, so that its instance is refused later.
   ['stored-ring', 'refused'],
-  ['peer-ring', 'two rings'],
-  ['rival', 'two rings'],
-  ['other ring', 'two rings'],
-  ['hidden ring', 'two rings'],
-  ['no claim', 'two rings'],
+  ['predecessor', 'refused'],
   ['no inheritance', 'no ring'],
 ])('the model finds the defect %s', (defect, violation) => {
   const finds = (seed: number): boolean =>

@@ -23,13 +23,22 @@ const ACCOUNTS = ['user', 'user', 'sudo', 'homeless'] as const
 export type Account = (typeof ACCOUNTS)[number]
 
 export type Step =
-  | { readonly kind: 'start'; readonly program: Program; readonly account: Account }
+  /** After `hang`, the process pauses as soon as it has first looked for others. */
+  | { readonly kind: 'start' | 'hang'; readonly program: Program; readonly account: Account }
   | { readonly kind: 'settle' }
   /** `target` selects a process by its age, modulo their number. */
   | { readonly kind: (typeof ORDINARY | typeof UNUSUAL)[number]; readonly target: number }
 
 const ORDINARY = ['advance', 'advance', 'advance', 'stop', 'kill', 'reload', 'restart'] as const
-const UNUSUAL = ['pause', 'lose disk', 'bootstrap', 'bootstrap', 'delete home', 'clean'] as const
+const UNUSUAL = [
+  'pause',
+  'resume',
+  'lose disk',
+  'bootstrap',
+  'bootstrap',
+  'delete home',
+  'clean',
+] as const
 const MAX_STEPS = 24
 
 export interface Case {
@@ -54,7 +63,11 @@ export function drawCase(seed: number): Case {
     const kind = random.pick(kinds)
     const step: Step =
       kind === 'start'
-        ? { kind, program: random.pick(programs), account: random.pick(accounts) }
+        ? {
+            kind: faults.includes('pause') && random.int(3) === 0 ? 'hang' : kind,
+            program: random.pick(programs),
+            account: random.pick(accounts),
+          }
         : { kind, target: random.int(12) }
     return random.int(8) < patience ? [step, { kind: 'settle' }] : [step]
   }
@@ -97,5 +110,20 @@ function drawPrograms(random: Random, isOrdinary: boolean): Program[] {
     ephemeral: random.int(3) === 0,
     ...((first.isNew !== true || random.int(2) === 0) && { folder: '/web' }),
   }
-  return random.pick([random.pick([...ordinary, twoHosts]), twoScripts, services, [first, second]])
+  const unrelated = Array.from({ length: 3 }, () => drawAnyProgram(random, web))
+  const others = [twoScripts, services, services, [first, second], unrelated, unrelated]
+  return random.pick([random.pick([...ordinary, twoHosts]), ...others])
+}
+
+/** A program that has only its host and its cluster name in common with the given one. */
+function drawAnyProgram(random: Random, { host, cluster }: Program): Program {
+  const isNew = random.int(3) === 0
+  return {
+    ...{ host, cluster, isNew },
+    script: random.pick(['web.js', 'job.js']),
+    directory: random.pick(['/web', '/other', '/third']),
+    folder: random.pick(['/web', '/other']),
+    ephemeral: random.int(3) === 0,
+    expect: isNew ? 0 : random.pick([0, 1, 1, 1, 2]),
+  }
 }

@@ -1,10 +1,11 @@
 /**
  * Hosts, homes, directories and processes, as far as they decide who bootstraps a ring. The model supplies
- * what an agent would see. The product chooses the directory, derives the facts and gives the verdict.
+ * what an agent would see. The product chooses the directory, derives the facts,
+ * selects the rivals of a claim and gives the verdict.
  */
 import { chooseDirectory, type Directory } from '../../../../src/agent/joining/local-directories.ts'
-import { identifyProgram, listMarkNames } from '../../../../src/agent/joining/likeness.ts'
-import type { Registration } from '../../../../src/agent/joining/local-identity.ts'
+import * as rules from '../../../../src/agent/joining/claim-rules.ts'
+import { getPort, type Registration } from '../../../../src/agent/joining/local-identity.ts'
 import * as neighbours from '../../../../src/agent/joining/neighbours.ts'
 import { judgeBootstrap, type ObservationKind } from '../../../../src/cluster/bootstrap-verdict.ts'
 import type { Account, Case, Program, Step } from './draw.ts'
@@ -25,7 +26,10 @@ export interface Process {
   key: string
   ring?: string | undefined
   isPaused?: boolean
-  isMarked?: boolean
+  claim?: rules.Claim | undefined
+  readonly claimKeys: readonly string[]
+  /** What it has last observed. After a pause, it acts on that first. */
+  facts?: ObservationKind[]
   /** The process that a reload stops once this one has had time to start. */
   replaces?: Process
   /** The kind of the last verdict's reason, or why the start failed. */
@@ -40,21 +44,33 @@ export interface Process {
 
 /**
  * A fact that the agents do not observe, that those with a disk never take over a bootstrap, or that
- * they ignore the other ring of an instance that is registered or hidden.
+ * they do not claim a ring that they have stored or got.
  */
-export type Defect = ObservationKind | 'no inheritance' | 'other ring' | 'hidden ring' | 'no claim'
+export type Defect = ObservationKind | 'no inheritance' | 'stored unclaimed' | 'learnt unclaimed'
 
 const SERIES_LENGTH = 12
 const SETTLING_ROUNDS = 6
+
+function listKeys(self: Registration, program: Program, account: Account): string[] {
+  if (program.seeds !== undefined) return []
+  return rules.listClaimKeys(self, {
+    mode: program.isNew === true ? 'new' : 'discovery',
+    uid: account === 'sudo' ? 0 : 1000,
+    hasHome: account !== 'homeless',
+    temporaryHome: undefined,
+  })
+}
 
 export class Machines {
   readonly processes: Process[] = []
   /** The reasons of all verdicts. */
   readonly reasons = new Set<string>()
-  /** Whether something happened after which the guarantees allow the programs two rings. */
+  /** Whether something happened after which the guarantees allow the services two rings. */
   isExempt = false
-  /** Whether scripts were started that cannot know of each other's stored rings. */
-  areRecordsLost = false
+  /** Whether an agent has acted on what it observed before a pause, or an operator has overruled one. */
+  hasRaced = false
+  /** Whether a running agent had to stop, because it got a ring that it could not claim. */
+  hasHalted = false
   private readonly disks = new Map<string, Disk>()
   /** The rings of the directories that were moved aside, by host. */
   private readonly oldRings = new Map<string, string>()
@@ -78,7 +94,14 @@ export class Machines {
   }
 
   apply(step: Step): void {
-    if (step.kind === 'start') return void this.start(step.program, step.account)
+    if ('program' in step) {
+      const started = this.start(step.program, step.account)
+      if (started === undefined || step.kind === 'start') return
+      this.advance(started)
+      this.advance(started)
+      started.isPaused = true
+      return
+    }
     if (step.kind === 'settle') return this.settle()
     if (step.kind === 'delete home') return this.deleteHome()
     const target = this.alive[step.target % this.alive.length]
@@ -93,6 +116,8 @@ export class Machines {
       case 'pause':
         target.isPaused = true
         return
+      case 'resume':
+        return this.alive.forEach((each) => this.resume(each))
       case 'bootstrap':
         return this.bootstrapByOperator(target, step.target % 3 === 0 ? 'operator' : 'override')
       case 'lose disk':
@@ -129,10 +154,11 @@ export class Machines {
     const self = {
       ...{ cluster, program: path, script: path, scriptId: script, directory, application },
       ...{ ephemeral, expect, dataParent: ephemeral ? undefined : directory, isNew: true },
-      ...{ address: `127.0.0.1:${this.processes.length}`, pid: 1, since: 0 },
+      ...{ address: `127.0.0.1:${this.processes.length + 1}`, pid: 1, since: 0 },
     }
     const state = { key: '', seeds: [], lasting: [], awaited: new Set<string>() }
-    const started: Process = { program, account, phase: 'new', self, ...state }
+    const claimKeys = listKeys(self, program, account)
+    const started: Process = { program, account, phase: 'new', self, claimKeys, ...state }
     this.processes.push(started)
     return started
   }
@@ -140,11 +166,20 @@ export class Machines {
   private stop(target: Process, phase: 'stopping' | 'gone'): void {
     target.phase = target.phase === 'new' || target.isPaused === true ? 'gone' : phase
     this.registered.delete(target)
+    if (target.phase === 'gone' || target.program.isNew !== true) target.claim = undefined
+  }
+
+  private resume(target: Process): void {
+    const { isPaused, phase, ring, facts } = target
+    target.isPaused = false
+    if (isPaused !== true || phase !== 'running' || ring !== undefined || !facts) return
+    this.hasRaced = true
+    this.seekRing(target, facts)
+    this.check(this)
   }
 
   private deleteHome(): void {
     this.homeGeneration++
-    this.areRecordsLost = true
     this.storedRings.clear()
     for (const each of this.registered) if (each.account === 'user') this.registered.delete(each)
   }
@@ -194,7 +229,7 @@ export class Machines {
     target.key = program.seeds ? 'service' : `${target.account} ${this.homeGeneration}`
     const isNew = program.isNew === true
     if (program.ephemeral) {
-      if (!this.waitsForClaim(target)) target.phase = 'locked'
+      if (!this.waitsForPredecessor(target)) target.phase = 'locked'
       return
     }
     const { chosen, holdsOwnRing } = chooseDirectory(
@@ -210,7 +245,7 @@ export class Machines {
     const disk = this.disks.get(`${program.host} ${chosen.path}`) ?? { owner, scripts: [] }
     if (disk.owner !== owner) return this.refuse(target, 'owner')
     if (chosen.isLocked) return void this.judge(target, ['predecessor'])
-    if (this.waitsForClaim(target, disk.ring)) return
+    if (this.waitsForPredecessor(target, disk.ring)) return
     this.disks.set(`${program.host} ${chosen.path}`, disk)
     const name = chosen.path.slice(program.directory.length + 1).replace(/-\d+$/, '')
     target.isOwnRingStored = () => this.readSeries(program, name).some(holdsOwnRing)
@@ -218,14 +253,46 @@ export class Machines {
     target.phase = 'locked'
   }
 
-  private waitsForClaim(target: Process, storedRing?: string): boolean {
-    if (target.program.isNew !== true || this.defect === 'no claim') return false
-    const isPredecessor = ({ program, phase, self, ring }: Process): boolean =>
-      program.isNew === true &&
-      phase !== 'new' &&
-      identifyProgram(self) === identifyProgram(target.self) &&
-      (storedRing === undefined || storedRing !== ring)
-    return this.judge(target, this.alive.some(isPredecessor) ? ['predecessor'] : []) !== 'bootstrap'
+  private waitsForPredecessor(target: Process, storedRing?: string): boolean {
+    if (target.program.isNew !== true) return false
+    const own = this.createClaim(target, undefined)
+    const rivals = this.listClaims(target).filter(
+      (each) =>
+        storedRing === undefined || (each.ring !== storedRing && rules.mayBePredecessor(own, each)),
+    )
+    if (rivals.length === 0 && storedRing === undefined) target.claim = own
+    return this.waitsForRivals(target, rivals, storedRing !== undefined)
+  }
+
+  /** A short wait counts as the refusal with which it ends. */
+  private waitsForRivals(target: Process, rivals: rules.Claim[], isStored: boolean): boolean {
+    if (rivals.length === 0) return false
+    const start = { isNew: target.program.isNew === true, isStored }
+    const limit = rules.getWaitLimit(this.createClaim(target, undefined), start, rivals)
+    if (limit <= rules.SHORT_WAIT_MS) this.refuse(target, 'claim')
+    return true
+  }
+
+  private createClaim({ self, program }: Process, ring: string | undefined): rules.Claim {
+    return {
+      ...{ stage: ring === undefined ? 'bootstrap' : 'ring', ring: ring ?? '', hasPeers: false },
+      ...{ host: self.address, process: self.address, pid: 1, port: getPort(self) },
+      ...{ program: program.application ?? program.script, isEphemeral: program.ephemeral },
+    }
+  }
+
+  private listClaims(target: Process): rules.Claim[] {
+    const sharesKey = (each: Process): boolean =>
+      each.program.host === target.program.host &&
+      each.claimKeys.some((key) => target.claimKeys.includes(key))
+    return this.alive.flatMap((each) =>
+      each !== target && each.claim !== undefined && sharesKey(each) ? each.claim : [],
+    )
+  }
+
+  private listRivals(target: Process, ring: string): rules.Claim[] {
+    const former = { hosts: [], metHosts: [], ring: undefined }
+    return rules.selectRivals(ring, former, this.listClaims(target))
   }
 
   private readSeries({ host, directory }: Program, name: string): Directory[] {
@@ -246,48 +313,26 @@ export class Machines {
   }
 
   private register(target: Process): void {
-    const { program, account } = target
+    const { program } = target
     const disk = this.disks.get(`${program.host} ${target.self.dataDir}`)
-    target.phase = 'running'
-    target.self = { ...target.self, since: ++this.clock }
-    if (disk?.ring !== undefined) this.setRing(target, disk.ring)
+    const stored = disk?.ring && { isNew: false, hasRing: true, ringId: disk.ring }
+    target.self = { ...target.self, ...stored, since: target.self.since || ++this.clock }
     if (program.seeds !== undefined) this.observeService(target)
     else if (program.isNew !== true) {
-      if (account !== 'user') this.areRecordsLost = true
       for (const other of this.drawn.isHomeShared ? this.registered : [])
         if (other.program.host !== program.host) this.registered.delete(other)
       this.registered.add(target)
-      target.seeds = this.sortVisible(target).peers
-      if (this.seesOtherRing(target)) return this.refuse(target, 'other ring')
+      target.seeds = this.classifyVisible(target).peers
     }
+    if (disk?.ring !== undefined) {
+      const rivals = this.defect === 'stored unclaimed' ? [] : this.listRivals(target, disk.ring)
+      if (this.waitsForRivals(target, rivals, true)) return
+      this.setRing(target, disk.ring)
+    }
+    target.phase = 'running'
     if (target.ring === undefined && this.judge(target, this.observe(target)) === 'refuse')
       return this.refuse(target, target.reason)
     disk?.scripts.push(program.script.replace('.', '-'))
-  }
-
-  private seesOtherRing(target: Process): boolean {
-    const { self, ring } = target
-    if (ring === undefined) return false
-    const listed = neighbours.selectOtherRings(self, this.sortVisible(target).running, [])
-    const hidden = this.listHidden(target).filter((each) => (each.ring ?? ring) !== ring)
-    return (
-      (listed.length > 0 && this.defect !== 'other ring') ||
-      (hidden.length > 0 && this.defect !== 'hidden ring')
-    )
-  }
-
-  private listHidden(target: Process): Process[] {
-    const visible = this.listVisible(target)
-    const names = listMarkNames(target.self)
-    return this.alive.filter(
-      (each) =>
-        each !== target &&
-        each.phase === 'running' &&
-        each.isMarked === true &&
-        each.program.host === target.program.host &&
-        !visible.includes(each) &&
-        listMarkNames(each.self).some((name) => names.includes(name)),
-    )
   }
 
   private observeService({ program, lasting }: Process): void {
@@ -315,21 +360,37 @@ export class Machines {
     return [...this.registered].filter(isVisible)
   }
 
-  private sortVisible(target: Process) {
+  private classifyVisible(target: Process) {
     const visible = this.listVisible(target)
     const running = visible.map(({ self }) => self)
-    const { peers, leaders } = neighbours.sortNeighbours(target.self, running)
+    const { peers, leaders } = neighbours.classifyNeighbours(target.self, running)
     return { running, leaders, peers: visible.filter(({ self }) => peers.includes(self)) }
   }
 
+  /** Claims the bootstrap, unless something keeps the agent from it. */
   private observe(target: Process): ObservationKind[] {
+    const { program, self } = target
+    const facts = this.observeHost(target)
+    if (program.seeds === undefined) {
+      const own = this.createClaim(target, undefined)
+      const { running } = this.classifyVisible(target)
+      const registration = program.isNew === true ? undefined : self
+      const holders = neighbours.observeHolders(own, registration, running, this.listClaims(target))
+      facts.push(...holders.map(({ kind }) => kind))
+      target.claim = this.judge(target, facts) === 'bootstrap' ? own : undefined
+    }
+    target.facts = facts
+    return facts
+  }
+
+  private observeHost(target: Process): ObservationKind[] {
     const { program, account, self, awaited, lasting } = target
     if (program.seeds !== undefined) {
       const isUnmet = program.seeds !== 'none' && this.listReachable(target).length === 0
       return isUnmet ? [...lasting, 'unmet-seed'] : lasting
     }
     if (program.isNew === true) return []
-    const { running, leaders, peers } = this.sortVisible(target)
+    const { running, leaders, peers } = this.classifyVisible(target)
     target.seeds.push(...peers.filter((each) => leaders.includes(each.self)))
     const stored = [...this.storedRings].flatMap(([key, record]) =>
       key.startsWith(`${program.host} ${account}`) ? record : [],
@@ -340,11 +401,8 @@ export class Machines {
       (this.defect === 'no inheritance' ||
         this.isLocked(program.host, path) ||
         this.disks.get(`${program.host} ${path}`)?.ring !== undefined)
-    const isHidden = self.expect !== 0 && this.listHidden(target).length > 0
-    target.isMarked = self.expect !== 0 && !isHidden
     return [
-      ...neighbours.describeRunning(self, running, true).map(({ kind }) => kind),
-      ...(isHidden ? (['hidden-peer'] as const) : []),
+      ...neighbours.observeNeighbours(self, running, true).map(({ kind }) => kind),
       ...([...awaited].some(mayHoldRing) || target.isOwnRingStored?.() === true
         ? (['stored-ring'] as const)
         : []),
@@ -381,12 +439,11 @@ export class Machines {
     return [...reached].slice(1)
   }
 
-  private seekRing(target: Process): void {
-    const facts = this.observe(target)
+  private seekRing(target: Process, facts = this.observe(target)): void {
     const reachable = this.listReachable(target)
     const known = reachable.find(({ ring }) => ring !== undefined)?.ring
     const action = this.judge(target, known === undefined ? facts : [...facts, 'known-ring'])
-    if (known !== undefined) return this.setRing(target, known)
+    if (known !== undefined) return this.learnRing(target, known)
     const partners = reachable.filter((each) => each.keepsOffer === true)
     const needed = Math.max(target.program.expect - 1, 0)
     if (action === 'bootstrap' && partners.length >= needed)
@@ -402,19 +459,30 @@ export class Machines {
     // An operator may pass over a silent instance, over a seed only on purpose, and never over a token.
     const isSeedSilent = trigger === 'operator' && facts.includes('unmet-seed')
     if (!facts.includes('token') && !isSeedSilent) this.isExempt = true
+    this.hasRaced = true
     this.bootstrap([target, ...reachable])
     this.check(this)
   }
 
   private bootstrap(members: readonly Process[]): void {
     const ring = `ring ${++this.clock}`
-    for (const each of members) this.setRing(each, ring)
+    for (const each of members) this.learnRing(each, ring)
+  }
+
+  /** The node has stored the ring before it claims it. */
+  private learnRing(target: Process, ring: string): void {
+    const rivals = this.defect === 'learnt unclaimed' ? [] : this.listRivals(target, ring)
+    this.setRing(target, ring)
+    if (rivals.length === 0) return
+    this.hasHalted = true
+    this.refuse(target, 'claim')
   }
 
   private setRing(target: Process, ring: string): void {
     const { program, account } = target
     const self = { ...target.self, isNew: false, hasRing: true, ringId: ring }
-    Object.assign(target, { ring, self, isMarked: true })
+    Object.assign(target, { ring, self })
+    if (program.seeds === undefined) target.claim = this.createClaim(target, ring)
     const disk = this.disks.get(`${program.host} ${self.dataDir}`)
     if (disk === undefined) return
     disk.ring = ring

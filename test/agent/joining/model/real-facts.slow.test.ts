@@ -1,75 +1,11 @@
 /** Checks with real processes that agents observe what the model supplies. Each case has its own loopback. */
 import { beforeAll, expect, test } from '@jest/globals'
-import { execFile } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
-import { promisify } from 'node:util'
-import { ringKeys } from '../../../../src/cluster/changes/wire/durable-ring.ts'
 import { ensureBuilt } from '../../../harness/built.ts'
-import { canIsolate, ISOLATE } from '../isolation.ts'
+import { canIsolate } from '../isolation.ts'
+import { runSteps } from './real-programs.ts'
 
 const testIfIsolated = canIsolate ? test : test.skip
 const NOBODY = 65_534
-
-/** Sends `started` or the code of its refusal, and then its ring. Stops on any message. */
-const INSTANCE = `
-  const { runAgent } = await import(process.env.LIBRARY)
-  process.on('warning', () => process.send({ warned: true }))
-  const timing = { gossipPeriod: 50, probePeriod: 100 }
-  const settings = { cluster: 'shop', api: 'off', ...timing, ...JSON.parse(process.argv[2]) }
-  const agent = await runAgent(settings).catch(({ code, message }) => process.send({ start: code, message }, process.exit))
-  if (agent?.node) {
-    const report = () => process.send({ ring: agent.node.ringView().clusterId || undefined, ['size' + agent.ring().members.length]: true })
-    process.send({ start: 'started', port: agent.address.split(':').at(-1) })
-    agent.joinToken().then((token) => process.send({ token }), () => {})
-    agent.on('ring.changed', report)
-    report()
-    const unsubscribe = agent.on('ring.changed', () => {
-      unsubscribe()
-      if (process.env.HANGS) process.kill(process.pid, 'SIGSTOP')
-    })
-    process.on('message', () => agent.stop('now').then(() => process.exit()))
-    if (process.env.DIES_AFTER_VOTE) {
-      const { globSync, readFileSync } = await import('node:fs')
-      const hasVote = (file) => readFileSync(file).includes('${ringKeys.bootstrapVote}')
-      while (!globSync('murmur-data/state/*.log').some(hasVote)) await new Promise(setImmediate)
-      process.kill(process.pid, 'SIGKILL')
-    }
-  }
-`
-
-const createDriver = (steps: string): string => `
-  import { fork, spawnSync } from 'node:child_process'
-  import { once } from 'node:events'
-  import * as fs from 'node:fs'
-  import { setTimeout as sleep } from 'node:timers/promises'
-  const base = process.cwd()
-  const children = []
-  function start(settings, { script = 'web', home = 'home', cwd = script, env } = {}) {
-    for (const folder of [cwd, home]) fs.mkdirSync(folder, { recursive: true })
-    const options = { cwd, env: { ...process.env, HOME: base + '/' + home, ...env }, stdio: 'ignore' }
-    const child = fork(base + '/' + script + '.mjs', [JSON.stringify(settings)], options)
-    const exited = once(child, 'exit')
-    const seen = {}
-    children.push(child)
-    child.on('message', (message) => Object.assign(seen, message))
-    const get = async (key) => {
-      while (seen[key] === undefined) await sleep(20)
-      return seen[key]
-    }
-    return { seen, get, child, stop: () => child.send('stop') && exited }
-  }
-  async function storeRing(settings, options) {
-    const instance = start(settings, options)
-    await instance.get('ring')
-    await instance.stop()
-  }
-  process.on('exit', () => children.forEach((child) => child.kill('SIGKILL')))
-  process.on('SIGTERM', () => process.exit(1))
-  console.log(JSON.stringify(await (async () => { ${steps} })()))
-  process.exit()
-`
 
 beforeAll(ensureBuilt)
 
@@ -122,7 +58,11 @@ testIfIsolated.each([
       const others = [start({ new: true, cluster: 'staging' }, { cwd: 'staging' }), start({ new: true }, { script: 'worker' })]
       for (const other of others) outcomes.push(await other.get('start'))
       return outcomes`,
-    expected: [...Array.from({ length: 4 }, () => ['waits', '7946']).flat(), 'started', 'started'],
+    expected: [
+      ...Array.from({ length: 4 }, () => ['waits', '7946']).flat(),
+      'started',
+      'new.again',
+    ],
   },
   {
     name: 'parallel tests with `new` do not wait, if each has a temporary home, directory or key',
@@ -157,8 +97,7 @@ testIfIsolated.each([
       const outcomes = []
       for (const [settings, options, named] of [
         [{}, { cwd: 'service' }, 'service/murmur-data'],
-        [{ ephemeral: true }, {}, ':7946'],
-        [{}, { cwd: 'theirs', home: 'other' }, ':7946'],
+        [{}, { cwd: 'theirs', home: 'other' }, '7946'],
       ]) {
         const running = start({ expect: 1, ...settings }, options)
         await running.get('ring')
@@ -168,10 +107,67 @@ testIfIsolated.each([
       }
       await start({ expect: 1, cluster: 'staging' }, { cwd: 'staging' }).get('ring')
       return [...outcomes, await start({ expect: 1 }).get('start')]`,
-    expected: [...Array.from({ length: 3 }, () => ['application.unclear', true]).flat(), 'started'],
+    expected: [...Array.from({ length: 2 }, () => ['application.unclear', true]).flat(), 'started'],
   },
   {
-    name: 'an instance with a stored ring waits for one that hangs before it shows its new ring',
+    name: 'a stored ring waits for an ephemeral job of another script, and then refuses the next',
+    steps: `
+      await storeRing({ expect: 1 })
+      const startJob = () => start({ expect: 1, ephemeral: true }, { script: 'worker' })
+      const job = startJob()
+      await job.get('ring')
+      const stored = start({ expect: 1 })
+      const before = await stored.outcome()
+      await job.stop()
+      return [before, await stored.get('start'), await startJob().get('start')]`,
+    expected: ['waits', 'started', 'application.unclear'],
+  },
+  {
+    name: 'agents with and without `new` exclude each other, also without abstract sockets',
+    steps: `
+      const first = start({ expect: 1 })
+      await first.get('ring')
+      const env = { NODE_OPTIONS: '--import=data:text/javascript,Object.defineProperty(process,%22platform%22,{value:%22freebsd%22})' }
+      const next = start({ new: true, ephemeral: true }, { cwd: 'next', env })
+      const before = await next.outcome()
+      await first.stop()
+      await next.get('ring')
+      const other = await start({ expect: 1, ephemeral: true }, { script: 'worker' }).get('start')
+      const homeless = { ...env, HOME: '/dev/null', TMPDIR: '/dev/null' }
+      return [before, other, await start({ expect: 1, ephemeral: true, cluster: 'blog' }, { env: homeless }).get('start')]`,
+    expected: ['waits', 'application.unclear', 'application.unclear'],
+  },
+  {
+    name: 'an agent that learns a ring stops if its user runs another',
+    steps: `
+      const elsewhere = start({ new: true }, { cwd: 'elsewhere', home: 'other' })
+      const token = await elsewhere.get('token')
+      const local = start({ expect: 1 })
+      await local.get('ring')
+      const joiner = start({ join: token }, { script: 'worker' })
+      const end = await joiner.get('end')
+      await local.stop()
+      await start({ join: token }, { script: 'worker' }).get('size2')
+      return [end, joiner.seen.message.includes(':' + local.seen.port), joiner.seen.size2 ?? false]`,
+    expected: ['application.unclear', true, false],
+  },
+  {
+    name: 'a release in another directory does not start empty beside stored rows',
+    steps: `
+      const outcomes = []
+      for (const [cluster, settings] of [['shop', { new: true }], ['murmuration', { expect: 1 }]]) {
+        const all = { ...settings, cluster, kv: true }
+        await storeRing(all, { cwd: cluster + '1' })
+        const dataDir = base + '/' + cluster + '1/murmur-data'
+        const next = start(all, { cwd: cluster + '2' })
+        outcomes.push(await next.get('start'), next.seen.message?.includes(dataDir))
+        await storeRing({ ...all, dataDir }, { cwd: cluster + '2' })
+      }
+      return outcomes`,
+    expected: ['new.again', true, 'application.unclear', true],
+  },
+  {
+    name: 'an instance with a stored ring is refused beside one that hangs since it got another',
     steps: `
       await storeRing({ expect: 1 })
       const outcomes = []
@@ -179,9 +175,8 @@ testIfIsolated.each([
         const hung = start({ expect: 1 }, { ...options, env: { HANGS: '1' } })
         await hung.get('ring')
         const stored = start({ expect: 1 })
-        await Promise.race([stored.get('warned'), stored.get('start')])
-        hung.child.kill('SIGCONT')
         outcomes.push(await stored.get('start'))
+        hung.child.kill('SIGCONT')
         if (stored.seen.start === 'started') break
         await hung.stop()
       }
@@ -199,6 +194,14 @@ testIfIsolated.each([
       await other.stop()
       return [beside.seen.start, typeof (await start({ expect: 1 }).get('ring'))]`,
     expected: ['application.unclear', 'string'],
+  },
+  {
+    name: 'of two first votes that restart together, exactly one runs',
+    steps: `
+      const places = [{}, { cwd: 'service' }]
+      for (const place of places) await once(start({ expect: 1 }, { ...place, env: { DIES_AFTER_VOTE: '1' } }).child, 'exit')
+      return (await Promise.all(places.map((place) => start({ expect: 1 }, place).get('start')))).sort()`,
+    expected: ['application.unclear', 'started'],
   },
   {
     name: 'an instance that waits for others to bootstrap gives way to a stored ring',
@@ -303,19 +306,7 @@ testIfIsolated.each([
 ])(
   '$name',
   async ({ steps, expected }) => {
-    const base = mkdtempSync(join(tmpdir(), 'murmur-facts-'))
-    try {
-      for (const script of ['web', 'worker']) writeFileSync(join(base, `${script}.mjs`), INSTANCE)
-      writeFileSync(join(base, 'driver.mjs'), createDriver(steps))
-      const builds = { LIBRARY: resolve('dist/index.js'), MURMUR: resolve('dist/murmur.js') }
-      const env = { ...process.env, ...builds, HOME: base, TMPDIR: base }
-      const args = [...ISOLATE, process.execPath, 'driver.mjs']
-      const options = { cwd: base, env, timeout: 100_000 }
-      const { stdout } = await promisify(execFile)('unshare', args, options)
-      expect(JSON.parse(stdout)).toEqual(expected)
-    } finally {
-      rmSync(base, { recursive: true, maxRetries: 5 })
-    }
+    expect(await runSteps(steps)).toEqual(expected)
   },
   110_000,
 )
