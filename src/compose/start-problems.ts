@@ -22,7 +22,7 @@ import { openKeyringAsRepaired } from '../agent/disk/keyring-file.ts'
 import { checkStorageSettings } from '../agent/disk/storage-settings.ts'
 import { OperatorError } from '../agent/failure.ts'
 import { checkApiExposure } from '../agent/health/unauthenticated-api.ts'
-import { observeNewOffline } from '../agent/joining/former-ring.ts'
+import { observeNewOffline } from '../agent/joining/existing-ring.ts'
 import {
   checkStandby,
   checkBootstrapHasTokens,

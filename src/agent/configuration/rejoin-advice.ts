@@ -54,7 +54,7 @@ export function getPreviousMembership(
 /**
  * Returns the steps to replace an unusable data directory. The old one is moved aside, not deleted:
  * it may hold data that no other node has, and it shows that the host belongs to a cluster (see
- * `former-ring.ts`).
+ * `existing-ring.ts`).
  */
 export function adviseFreshStart(
   settings: JoinSettings,

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { configurationOf } from '../../../src/agent/configuration/configuration.ts'
 import { writeLeftMarker, writeNodeManifest } from '../../../src/agent/disk/node-manifest.ts'
-import { watchFormerMembers } from '../../../src/agent/joining/former-ring.ts'
+import { watchFormerMembers } from '../../../src/agent/joining/existing-ring.ts'
 import { freeAddress } from '../../harness/ports.ts'
 
 async function startServer(): Promise<readonly [Server, string]> {
