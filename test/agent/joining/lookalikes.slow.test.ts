@@ -17,7 +17,7 @@ const PROGRAM = `
   const outcomes = []
   for (const { directory, cluster } of JSON.parse(process.argv[2])) {
     process.env.TMPDIR = directory
-    process.argv[1] = directory + '/index.js'
+    process.argv[1] = directory + '/script-' + outcomes.length + '.js'
     const started = runAgent({ cluster, expect: 1, api: 'off', ephemeral: true })
     outcomes.push(await started.then(() => 'started', ({ code }) => code))
   }
@@ -28,7 +28,7 @@ const PROGRAM = `
 beforeAll(ensureBuilt)
 
 testIfIsolated.each(['cluster', 'package'])(
-  'with a temporary directory each, only a second agent of one %s is refused',
+  'with a temporary directory each, only a second script of one %s is refused',
   async (named) => {
     using base = mkdtempDisposableSync(join(tmpdir(), 'murmur-homeless-'))
     const agents = ['shop', 'shop', 'blog'].map((name, i) => {
