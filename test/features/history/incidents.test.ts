@@ -59,6 +59,19 @@ test('a node is not called cut off if its history is absent, has a gap then, or 
   expect(unended.incidents).toMatchObject([{ end: 20_000, endsLater: true }])
 })
 
+test('a node that first starts during a partition takes no majority from either side', () => {
+  const entries = [4, 5].flatMap((node) => lose([1, 2, 3], node, 10_000, 30_000))
+  const start = observe(6, 20_000, 'agent.ready', about(6))
+  const { incidents } = mergeHistories([
+    ...[1, 2, 3, 4, 5].map((n) => ({
+      ...about(n),
+      entries: entries.filter((it) => it.agent === n),
+    })),
+    { ...about(6), entries: [start], gaps: [{ from: -Infinity, to: 20_000 }] },
+  ])
+  expect(incidents.map(({ kind }) => kind)).toEqual(['cut-off', 'event'])
+})
+
 test('a stop that is not recorded has the bounds that are known, and a first start has none', () => {
   const starts = [1, 2].flatMap((agent) =>
     [1000, 900_000].map((time) => observe(agent, time + agent, 'agent.ready', about(agent))),

@@ -52,8 +52,13 @@ export function addLostQuorums(
   }))
 }
 
-function describeQuorums({ kind, nodes }: Incident, records: readonly Observation[]): LostQuorum[] {
-  const cutOff = new Set(kind === 'cut-off' ? nodes.map(({ hostId }) => hostId) : [])
+function describeQuorums(
+  { kind, cause, nodes }: Incident,
+  records: readonly Observation[],
+): LostQuorum[] {
+  const cutOff = new Set(
+    kind === 'cut-off' || cause === 'mutual' ? nodes.map(({ hostId }) => hostId) : [],
+  )
   return joinQuorums(
     records.map(({ detail, agent, tags }) => {
       const [level = '', ...name] = detail.split(' ')

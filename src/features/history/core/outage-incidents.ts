@@ -151,10 +151,13 @@ export class OutageFinder {
     return { incident: createIncident(fields, findBestEntry(losses)), losses: [...losses], own: [] }
   }
 
-  /** Counts the nodes that are not known to have been absent throughout. */
+  /** Counts the nodes that are not known to have been absent throughout, or to have first started later. */
   private countRunning({ from, to }: TimeSpan): number {
     const wasAbsent = (hostId: HostId): boolean => {
-      const absences = this.testimonies.get(hostId)?.absences ?? []
+      const { agent, absences = [] } = this.testimonies.get(hostId) ?? {}
+      // The history of a new node begins with its first start.
+      const isNew = agent?.gaps?.some((gap) => gap.from === -Infinity && gap.to > from) === true
+      if (isNew && absences[0]?.cause === 'unknown' && absences[0].to > from) return true
       const absence = absences[partitionPoint(absences, (each) => each.to < to)]
       return (
         absence !== undefined &&
