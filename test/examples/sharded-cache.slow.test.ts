@@ -7,7 +7,8 @@ import { freeAddress } from '../harness/ports.ts'
 import { until } from '../harness/until.ts'
 
 const EXAMPLE = 'examples/sharded-cache.ts'
-const PATHS = Array.from({ length: 40 }, (_, i) => `/user/${i}`)
+/** Some begin with two slashes, which a URL parser takes for the start of a host name. */
+const PATHS = Array.from({ length: 40 }, (_, i) => `${i % 2 === 0 ? '/' : '//'}user-${i}`)
 
 const children: ChildProcess[] = []
 afterAll(() => {
@@ -17,7 +18,9 @@ afterAll(() => {
 async function startInstance(...seeds: string[]) {
   const url = `http://${await freeAddress()}`
   const address = await freeAddress()
-  const child = spawn(process.execPath, [EXAMPLE, url, address, ...seeds], { stdio: 'inherit' })
+  // With a final slash, as a browser shows it.
+  const args = [EXAMPLE, `${url}/`, address, ...seeds]
+  const child = spawn(process.execPath, args, { stdio: 'inherit' })
   children.push(child)
   await until(() =>
     fetch(url).then(
@@ -53,6 +56,10 @@ test('any instance finds a value, and a key that returns has no outdated one', a
   await until(async () => (await requestAll(a.url, { headers: { hop: '1' } })).includes(503))
   await requestAll(b.url, { method: 'PUT', body: 'new' })
   expect(new Set(await requestAll(a.url))).toEqual(new Set(['new']))
+  expect(new Set(await requestAll(a.url, { method: 'DELETE' }))).toEqual(new Set([405]))
+  for (const path of PATHS) await fetch(b.url + path, { method: 'PUT', body: path })
+  expect(await requestAll(a.url)).toEqual(PATHS)
+  await requestAll(b.url, { method: 'PUT', body: 'new' })
 
   b.child.kill('SIGKILL')
   await until(async () => !(await requestAll(a.url)).includes(503))
