@@ -32,3 +32,9 @@ test('five members each own about a fifth of the keys', () => {
 test('a ring of no members has no owners', () => {
   expect(hashRing([]).ownerOfKey('user:1')).toBeUndefined()
 })
+
+test('owners equal those of 0.14.0, which may run beside this version in a deployment', () => {
+  expect(listOwners(['a', 'b', 'c']).slice(0, 40).join('')).toBe(
+    'acccaabcbbbbababcbcaaccaaccbacbccbaaccba',
+  )
+})
