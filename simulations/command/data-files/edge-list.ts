@@ -109,10 +109,7 @@ function refuseOtherFormats(text: string): void {
   )
 }
 
-/**
- * Whether the first line counts the nodes and edges below it, or joins two words that no other edge
- * has, and that are like no other name.
- */
+/** Whether the first line counts the rest, or joins two words that are unlike all other names. */
 function mayBeHeader(
   { cells, dictionary }: EdgeRow,
   ids: readonly string[],

@@ -40,7 +40,8 @@ interface Table {
 
 /** Later columns hold nodes only if their titles or the scenario say so. */
 const MAX_COMPARED_COLUMNS = 6
-const TIME = /^\d|\d:\d|\d{4}/
+/** A number or a date, but no IPv4 address. */
+const TIME = /^(?!(?:\d+\.){3})(?:-?\d|.*\d:\d|.*\d{4})/
 const TOO_MANY_NODES = `it passes the limit of ${MAX_LIGHT_NODES} nodes. If other columns hold the nodes, give the scenario's graph its separator and columns`
 
 /** @throws {TypeError} unless exactly one reading is plausible */
@@ -64,9 +65,8 @@ export function chooseReading(text: string, format: EdgeFormat, isNode: IsNode):
   )
   const readings = (tidy.length > 0 ? tidy : fitting).flatMap((table) => table.readings)
   if (readings.length > 1) throw refuseReadings(readings)
-  const [reading] = readings
-  if (reading?.doubt) throw reading.doubt
-  if (reading !== undefined) return reading
+  if (readings[0]?.doubt) throw readings[0].doubt
+  if (readings[0] !== undefined) return readings[0]
   const [furthest] = plausible.toSorted((one, other) => other.rowCount - one.rowCount)
   throw furthest?.misfit ?? new TypeError(`it has no edges. ${ACCEPTED_FORM}`)
 }
@@ -144,10 +144,7 @@ function surveyTable(
   if (!misfit && !named && isAdjacencyMatrix(readRows(text, separator, header), top, rowCount))
     misfit = refuseLine(top.line, `the file looks like an adjacency matrix. ${ACCEPTED_FORM}`)
   const all = candidates.map((each) => ({ ...each, distinct: new Set(each.cells) }))
-  const areRivalsFirst = all[3]?.index === 1
-  const pairs = named
-    ? [...listPlausiblePairs(all.slice(0, 2)), ...listPlausiblePairs(all.slice(2), areRivalsFirst)]
-    : listPlausiblePairs(all)
+  const pairs = named ? listTitledPairs(all, heads) : listPlausiblePairs(all)
   const isAdjacent = ([one, other]: Pair) => named !== undefined || other.index === one.index + 1
   const shared = { separator, header, first, dictionaries, doubt }
   return {
@@ -179,6 +176,15 @@ function listCandidates({ cells }: EdgeRow, header: EdgeRow | undefined): number
   const all = [...cells.keys()].slice(0, MAX_COMPARED_COLUMNS)
   const others = all.filter((index) => !header || !/^(?:weight)?$/i.test(at(cells, index)))
   return others.length < 2 ? all : others
+}
+
+/** Times run forwards, so numbers that often fall have no rival. `start` is seldom a node. */
+function listTitledPairs([one, other, ...rest]: Column[], heads: readonly string[]): Pair[] {
+  if (one === undefined || other === undefined) return []
+  const falls = (end: string, row: number) => one.distinct.has(end) && +end < +at(one.cells, row)
+  const rivals = 4 * other.cells.filter(falls).length < one.cells.length ? rest : []
+  const areFirst = rivals[1]?.index === 1 || /^start$/i.test(heads[one.index] ?? '')
+  return [[one, other], ...listPlausiblePairs(rivals, areFirst)]
 }
 
 /**
@@ -226,8 +232,7 @@ function refuseLateHeader({ line, cells }: EdgeRow, isNode: IsNode): TypeError |
 
 /** Words after the nodes may as well be the rest of their names. */
 function refuseWords({ line, cells, dictionary }: EdgeRow): TypeError | undefined {
-  if (cells.slice(2).every((cell) => dictionary === undefined && NUMBER.test(cell)))
-    return undefined
+  if (cells.slice(2).every((cell) => !dictionary && NUMBER.test(cell))) return undefined
   return refuseLine(
     line,
     "it is unclear where the nodes end. Quote names with spaces, or give the scenario's graph its separator and columns",

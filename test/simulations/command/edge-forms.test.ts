@@ -136,6 +136,30 @@ test.each([
     }
 })
 
+test.each([
+  ['from,to,lanes,speed', (a: string, b: string, i: number) => `${a},${b},${1 + (i % 3)},50`],
+  ['start,end,lanes,kind', (a: string, b: string, i: number) => `${a},${b},${1 + (i % 3)},road`],
+  ['id,time,from,to', (a: string, b: string, i: number) => `${i},${1000 + i},${a},${b}`],
+])('under the titles %s, addresses and numbers that often fall are nodes', (head, write) => {
+  for (const name of [String, (i: number) => `10.0.0.${i}`]) {
+    const edges = drawEdges(Random.from(1), name).map(([a, b], i) =>
+      i % 2 === 0 ? ([a, b] as const) : ([b, a] as const),
+    )
+    const lines = edges.map(([a, b], i) => write(a, b, i))
+    expect(read([head, ...lines].join('\n'))).toEqual(describeEdges(edges))
+  }
+})
+
+test.each([
+  ['', (row: number) => 10 * row + 20],
+  [' if some have no end', (row: number) => (row % 2 === 1 ? '' : 10 * row + 20)],
+  [' if some end at -1', (row: number) => (row % 2 === 0 ? -1 : 10 * row + 20)],
+  [' if one is reversed', (row: number) => (row === 5 ? 10 : 10 * row + 20)],
+])('intervals before two unlike columns do not become the nodes%s', (_, end) => {
+  const lines = Array.from({ length: 10 }, (_, i) => `${10 * i},${end(i)},${word(i)},${i % 3}`)
+  expect(() => read(['start,end,user,item', ...lines].join('\n'))).toThrow('columns: [3, 4]')
+})
+
 test('a first line that counts the nodes and edges is refused, and no other', () => {
   for (let seed = 0; seed < 60; seed++) {
     const edges = drawEdges(Random.from(seed), (i) => String(i + (seed % 2))).slice(
