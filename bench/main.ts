@@ -1,6 +1,7 @@
 /**
  * `npm run bench [-- PART...]`: measures the published figures, and saves them in
- * bench/results. Without a PART, all parts run. bench/README.md lists the parts and what they need.
+ * bench/results. Without a PART, all but `scenario-cost-large` run. bench/README.md lists the parts
+ * and what they need.
  */
 import { PartRun } from './publish/part-run.ts'
 import { isPartName, PARTS, type PartName } from './publish/parts.ts'
@@ -9,6 +10,9 @@ import { RESULTS_FOLDER } from './publish/results.ts'
 
 /** Keeps every run, so that a repeated part does not destroy the earlier result. */
 const ARCHIVE_FOLDER = '.murmur/bench'
+
+/** The part that is left out can take as long as all others together. */
+const DEFAULT_PARTS = Object.keys(PARTS).filter((name) => name !== 'scenario-cost-large')
 
 async function runParts(names: readonly PartName[]): Promise<void> {
   const stop = new AbortController()
@@ -30,7 +34,7 @@ async function runParts(names: readonly PartName[]): Promise<void> {
 // startup time.
 delete process.env['NODE_EXTRA_CA_CERTS']
 
-const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(PARTS)
+const names = process.argv.length > 2 ? process.argv.slice(2) : DEFAULT_PARTS
 if (names.every(isPartName)) await runParts(names)
 else {
   const unknown = names.filter((name) => !isPartName(name)).join(', ')
