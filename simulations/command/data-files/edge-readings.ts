@@ -41,7 +41,7 @@ interface Table {
 /** Later columns hold nodes only if their titles or the scenario say so. */
 const MAX_COMPARED_COLUMNS = 6
 /** A number or a date, but no IPv4 address. */
-const TIME = /^(?!(?:\d+\.){3})(?:-?\d|.*\d:\d|.*\d{4})/
+const TIME = /^(?!(?:\d+\.){3})(?:-?\d|.*\d:\d|.*\b\d{4})/
 const TOO_MANY_NODES = `it passes the limit of ${MAX_LIGHT_NODES} nodes. If other columns hold the nodes, give the scenario's graph its separator and columns`
 
 /** @throws {TypeError} unless exactly one reading is plausible */
@@ -183,7 +183,8 @@ function listTitledPairs([one, other, ...rest]: Column[], heads: readonly string
   if (one === undefined || other === undefined) return []
   const falls = (end: string, row: number) => one.distinct.has(end) && +end < +at(one.cells, row)
   const rivals = 4 * other.cells.filter(falls).length < one.cells.length ? rest : []
-  const areFirst = rivals[1]?.index === 1 || /^start$/i.test(heads[one.index] ?? '')
+  const areIds = rivals.slice(0, 2).every(({ distinct }) => classify(distinct) !== 'amounts')
+  const areFirst = rivals[1]?.index === 1 || (areIds && /^start$/i.test(heads[one.index] ?? ''))
   return [[one, other], ...listPlausiblePairs(rivals, areFirst)]
 }
 

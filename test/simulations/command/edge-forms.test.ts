@@ -202,6 +202,18 @@ test.each<[string, typeof ALL_NAMES, string, (a: string, b: string, row: number)
   ['igraph', ALL_NAMES, 'from,to\n', (a, b) => `${csv(a)},${csv(b)}`],
   ['igraph with a time', SIMPLE_NAMES, 'from,to,time\n', (a, b, i) => `${a},${b},${i}`],
   ['tidygraph', SIMPLE_NAMES, 'id,from,to,length\n', (a, b, i) => `${i},${a},${b},${i}.5`],
+  [
+    'autonomous systems',
+    [(i) => `AS${7000 + i}`],
+    'from,to,in,out\n',
+    (a, b, i) => `${a},${b},${i},9`,
+  ],
+  [
+    'a road map with lengths',
+    [String],
+    'start,end,km,kind\n',
+    (a, b, i) => `${a},${b},${i}.5,road`,
+  ],
   ['a road map', [word], 'start,end,lanes,speed\n', (a, b, i) => `${a},${b},${i},${50 + i}`],
   [
     'a table that lacks a weight',
