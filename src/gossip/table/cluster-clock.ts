@@ -275,13 +275,14 @@ export class ClusterClock {
 
   /**
    * Returns the wall clock of each recently sampled peer, minus the local monotonic clock. A node
-   * without contact keeps its last samples.
+   * without contact keeps its last samples. An inexact one counts only if no pause can explain it.
    */
   listOffsets(): number[] {
     const samples = [...this.samples.values()].slice(-MEDIAN_SAMPLE_SIZE)
     const oldest = (samples.at(-1)?.receivedAt ?? 0) - CLOCK_SAMPLE_TTL_MS
     return samples
-      .filter(({ isInexact, receivedAt }) => !isInexact && receivedAt >= oldest)
+      .filter(({ receivedAt }) => receivedAt >= oldest)
+      .filter(({ isInexact, offset }) => !isInexact || !this.agreesWithLocal(offset))
       .map(({ offset }) => offset)
   }
 
