@@ -86,6 +86,7 @@ async function buildBundle() {
     writeAtomically(main, file.text, 0o755)
   writeAtomically(join(dist, 'dashboard.html'), pages.dashboard)
   writeAtomically(join(dist, 'runbook.html'), pages.runbook)
+  writeAtomically(join(dist, 'doctor-report.html'), pages.report)
   writeAtomically(join(dist, 'LICENSES.txt'), renderLicences(built.map(({ metafile }) => metafile)))
   removeStaleChunks(new Set(files.map((file) => file.path)))
   return true

@@ -4,7 +4,7 @@ import { readFileSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './run.ts'
 
-const PREAMBLE = `The files murmur*, *-worker.js, lock-watcher.js, dashboard.html and chunks/ hold code of the packages below, each
+const PREAMBLE = `The files murmur*, *-worker.js, lock-watcher.js, dashboard.html, doctor-report.html and chunks/ hold code of the packages below, each
 under the licence that follows its name. Murmuration's own licence is the file LICENSE beside this folder.
 With pdfmake comes the font Roboto, Copyright 2011 The Roboto Project Authors, under the SIL Open Font License 1.1.
 `

@@ -1,26 +1,38 @@
 /**
- * Builds the pages that an agent serves: the dashboard, and the runbook that its findings link to.
+ * Builds the pages: the dashboard, the runbook that its findings link to, and the doctor's report.
  * Each is one self-contained file with a strict Content Security Policy.
  */
 import { build, type Metafile } from 'esbuild'
 import Markdown from 'markdown-it'
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import { join, posix } from 'node:path'
+import { basename, join, posix } from 'node:path'
 import { NODE_COLOURS } from '../src/cli/layout/node-colours.ts'
+import { REPORT_ELEMENT_ID, REPORT_PLACEHOLDER } from '../src/features/common/cli/cluster-report.ts'
 import { themeVariablesCss } from '../src/features/common/core/markup/theme.ts'
 import { root } from './run.ts'
 
 const DASHBOARD_FOLDER = join(root, 'src/features/dashboard/page')
+const SOURCES = {
+  dashboard: 'main.tsx',
+  style: 'style.css',
+  incidents: 'incidents/incidents.css',
+  report: 'report/main.tsx',
+  'report-style': 'report/report.css',
+}
 const RUNBOOK_PAGES = ['runbook.md', 'recovery.md']
 
 export async function buildPages(): Promise<{
   dashboard: string
   runbook: string
+  report: string
   metafile: Metafile
 }> {
   const { outputFiles, metafile } = await build({
-    entryPoints: [join(DASHBOARD_FOLDER, 'main.tsx'), join(DASHBOARD_FOLDER, 'style.css')],
+    entryPoints: Object.entries(SOURCES).map(([out, file]) => ({
+      in: join(DASHBOARD_FOLDER, file),
+      out,
+    })),
     absWorkingDir: root,
     outdir: 'dist',
     bundle: true,
@@ -33,15 +45,22 @@ export async function buildPages(): Promise<{
     write: false,
     logLevel: 'warning',
   })
-  const readOutput = (end: string) =>
-    (outputFiles.find(({ path }) => path.endsWith(end))?.text ?? '').trim()
-  const style = buildThemeCss() + readOutput('.css')
+  const readOutput = (name: string) =>
+    (outputFiles.find(({ path }) => basename(path) === name)?.text ?? '').trim()
+  const style = buildThemeCss() + readOutput('style.css') + readOutput('incidents.css')
   // A string inside the script must not close the script tag.
-  const script = readOutput('.js').replaceAll('</script', '<\\/script')
+  const readScript = (name: string) => readOutput(name).replaceAll('</script', '<\\/script')
   const noscript =
     '<noscript>The dashboard needs JavaScript. Use <code>murmur status</code> instead.</noscript>'
   return {
-    dashboard: renderPage('Murmuration', style, noscript, script),
+    dashboard: renderPage('Murmuration', style, noscript, readScript('dashboard.js'), "'self'"),
+    report: renderPage(
+      'Report',
+      style + readOutput('report-style.css'),
+      '<noscript>Open this file in a browser that runs JavaScript. It needs no network.</noscript>\n' +
+        `<script type="application/json" id="${REPORT_ELEMENT_ID}">${REPORT_PLACEHOLDER}</script>\n`,
+      readScript('report.js'),
+    ),
     runbook: renderPage(
       'Runbook',
       style,
@@ -60,11 +79,18 @@ function buildThemeCss() {
   return themeVariablesCss(':root') + nodeRules.join('')
 }
 
-function renderPage(title: string, style: string, body: string, script?: string) {
+/** @param server what the script may connect to */
+function renderPage(
+  title: string,
+  style: string,
+  body: string,
+  script?: string,
+  server = "'none'",
+) {
   const policy = [
     "default-src 'none'",
     `style-src '${cspHash(style)}'`,
-    ...(script === undefined ? [] : [`script-src '${cspHash(script)}'`, "connect-src 'self'"]),
+    ...(script === undefined ? [] : [`script-src '${cspHash(script)}'`, `connect-src ${server}`]),
     'img-src data:',
     "base-uri 'none'",
     "form-action 'none'",

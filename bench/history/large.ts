@@ -1,7 +1,8 @@
 /** Measures what the history and a probe cost one real agent among emulated members, with encryption. */
-import { execFileSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { execFile, execFileSync } from 'node:child_process'
+import { statSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
 import * as v from 'valibot'
 import { formatKeyLine, generateKey } from '../../src/agent/keys/keyring.ts'
 import { historySchemas } from '../../src/client/api/history-schemas.ts'
@@ -63,6 +64,16 @@ for (const [request, query] of [
   const { body, cost } = await measure('GET', `/v1/history${query}`)
   const { agents, items, cut } = v.parse(historySchemas.history, body)
   console.log(JSON.stringify({ request, ...cost, agents, lines: items.length, cut: cut.length }))
+}
+for (const since of ['24h', '30d']) {
+  const before = readExactCpuMillis(processes.getPid('agent'))
+  const startedAt = performance.now()
+  const args = [cli, 'doctor', '--api', API, '--report', 'report.html', '--since', since]
+  const { stderr } = await promisify(execFile)(process.execPath, args)
+  const elapsedMs = Math.round(performance.now() - startedAt)
+  const cpuMs = Math.round(readExactCpuMillis(processes.getPid('agent')) - before)
+  const { size: bytes } = statSync('report.html')
+  console.log(JSON.stringify({ request: `a report of ${since}`, cpuMs, elapsedMs, bytes, stderr }))
 }
 const { body, cost } = await measure('POST', '/v1/convergence')
 const { converged } = v.parse(historySchemas.convergence, body)

@@ -135,7 +135,7 @@ const EQUIVALENT_TABLE: Readonly<Record<string, Equivalent>> = {
   validate: { commandLine: 'agent --check --config FILE' },
   keyring: KEY_STATUS,
   acl: { commandLine: 'access new FILE NAME' },
-  debug: { commandLine: 'doctor' },
+  debug: { commandLine: 'doctor --report FILE' },
   'snapshot inspect': { commandLine: 'snapshot list FILE' },
   exec: NO_EQUIVALENT,
   connect: NO_EQUIVALENT,

@@ -106,7 +106,7 @@ interface FindingTexts {
   readonly evidence?: object | undefined
 }
 
-function withholdFinding(finding: FindingTexts): object | undefined {
+export function withholdFinding(finding: FindingTexts): object | undefined {
   const { code, node, what, evidence = {} } = finding
   if (code !== 'service.failing') return undefined
   // A long finding is gossiped without its evidence, or with its text cut off.

@@ -1,4 +1,5 @@
 /** Readable descriptions of events. Their codes are meant for logs and programs. */
+import { toCommandLabel } from '../../base/text/change-labels.ts'
 import { formatEventDetails, type DisplayEvent } from './event-text.ts'
 
 /**
@@ -54,6 +55,9 @@ const HIDDEN_FIELDS = new Set([
 
 /** Formats an event's details for display, followed by its reason. */
 export function describeEventDetails({ why, words, ...event }: DisplayEvent): string {
+  const { wish, reason } = event
+  if (typeof wish === 'string' && typeof reason === 'string')
+    return `${toCommandLabel(wish)}: ${reason}`
   const visibleFields = Object.entries(event).filter(([key]) => !HIDDEN_FIELDS.has(key))
   const fieldText = formatEventDetails({
     ...Object.fromEntries(visibleFields),

@@ -30,7 +30,6 @@ import {
   appendEvents,
   buildHistory,
   getNodesAt,
-  findUnavailableIntervals,
 } from '../../../src/features/dashboard/page/past/history.ts'
 import { getRequestRate } from '../../../src/features/dashboard/page/live/view.ts'
 import { getDrawnState } from '../../../src/features/dashboard/page/ring/node-styles.ts'
@@ -151,7 +150,7 @@ test.each([
   expect([...abbreviateNames(names).values()].join(' ')).toBe(expected)
 })
 
-test('the timeline draws intervals in proportion to their duration', () => {
+test("the slider's scale is proportional to time", () => {
   const parseClock = (clock: string): number => Date.parse(`2026-03-01T${clock}Z`)
   const createEvent = (event: string, clock: string): DisplayEvent => {
     return { time: `2026-03-01T${clock}Z`, event, node: 'n3', hostId: 'n3', id: clock }
@@ -163,11 +162,6 @@ test('the timeline draws intervals in proportion to their duration', () => {
     createEvent('member.up', '15:03:00.500'),
   ])
   const now = parseClock('15:05:00.000')
-  const intervals = findUnavailableIntervals(history, 'n3', now)
-  expect(intervals.map(({ liveness, from, to }) => [liveness, to - from])).toEqual([
-    ['suspect', 500],
-    ['down', 180_000],
-  ])
   // The last change is recent, so the window is ten minutes. It widens to include the selected
   // event.
   const timeline = createTimeline(history, now, undefined, undefined)
@@ -447,9 +441,13 @@ describe('a dashboard form sends the same request as its CLI command', () => {
   )
 
   test.each([
-    buildRequest(writeRowDraft({ keyspace: 'shop', key: 'a/b' }, null), { value: '0.80' }),
-    buildRequest(writeRowDraft({ keyspace: 'shop', key: 'owed' }, '3'), { value: '-5' }),
-    buildRequest(deleteRowDraft({ keyspace: 'shop', key: 'a/b' }, '0.80'), {}),
+    buildRequest(writeRowDraft({ keyspace: 'shop', key: 'a/b' }, null, '03:00:00'), {
+      value: '0.80',
+    }),
+    buildRequest(writeRowDraft({ keyspace: 'shop', key: 'owed' }, '3', '03:00:00'), {
+      value: '-5',
+    }),
+    buildRequest(deleteRowDraft({ keyspace: 'shop', key: 'a/b' }, '0.80', '03:00:00'), {}),
   ])('$command', async ({ command, build }) => {
     const { method, path, body = '' } = build(false)
     let received: unknown
@@ -547,7 +545,7 @@ test('only the commands of structured advice can be copied', () => {
 })
 
 test('the command of a value with invisible characters is visible, and has their bytes', () => {
-  const { request } = writeRowDraft({ keyspace: 'shop', key: 'a' }, null)
+  const { request } = writeRowDraft({ keyspace: 'shop', key: 'a' }, null, '03:00:00')
   const { command } = request({ values: { value: "it's\n\\\u200e" }, isRiskAccepted: false })
   expect(command).toBe(String.raw`murmur kv put shop a $'it\'s\x0a\\\xe2\x80\x8e'`)
 })

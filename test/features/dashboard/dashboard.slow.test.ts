@@ -441,7 +441,7 @@ describeWithBrowser(
             (await cluster.runInProcess('keyspace', ...args, '--wait', '--api', 'n1')).code,
           ).toBe(0)
         await keyspace('create', 'stock', '--replication', 'dc1=3')
-        const tab = await openPage(cluster.url('n1'))
+        const tab = await openPage(cluster.url('n1'), { viewport: { width: 390, height: 720 } })
         const dialog = tab.getByRole('dialog')
         const submit = async (): Promise<unknown> => {
           const response = tab.waitForResponse(/v1\/changes$/)
@@ -456,11 +456,66 @@ describeWithBrowser(
           expect(await submit()).toMatchObject({ error: { code: 'change.outdated' } })
           await dialog.getByRole('status').locator('.critical').waitFor()
           expect(await tab.evaluate("document.activeElement.closest('dialog') !== null")).toBe(true)
+          expect(await dialog.getByLabel('To confirm').inputValue()).toBe('')
+          expect(await dialog.getByRole('button', { name: 'Drop stock' }).isDisabled()).toBe(true)
+          await dialog.getByRole('listitem').filter({ hasText: 'stock' }).nth(1).waitFor()
+          expect((await dialog.locator('.outdated-preview').boundingBox())?.y).toBeGreaterThan(0)
+          await dialog.getByLabel('To confirm').fill('stock')
           expect(await submit()).toMatchObject({ accepted: true, unreached: [] })
         } finally {
           await tab.close()
           await keyspace('drop', 'stock', '--if-needed')
         }
+      })
+
+      test('needs a confirmation after any refused preview, and shows a pending submission', async () => {
+        const tab = await openPage(cluster.url('n1'))
+        const dialog = tab.getByRole('dialog')
+        const submissions: Route[] = []
+        await tab.route(/v1\/changes$/, (route) =>
+          route.request().postData()?.includes('"dry":true')
+            ? route.continue()
+            : void submissions.push(route),
+        )
+        await clickButton('Alter shop', tab)
+        await dialog.getByLabel('Replication factor').fill('dc1=2')
+        await clickButton('Preview', tab)
+        await dialog.getByRole('button', { name: 'Alter shop' }).click()
+        await until(() => submissions.length === 1)
+        const button = dialog.locator('[type=submit]')
+        expect(await button.isDisabled()).toBe(true)
+        const error = { code: 'change.outdated', message: 'n3 went down', next: '' }
+        await submissions[0]?.fulfill({ status: 409, json: { error } })
+        await dialog.getByRole('checkbox').waitFor()
+        await waitForText(error.message, tab)
+        expect(await button.isDisabled()).toBe(true)
+        await dialog.getByRole('checkbox').check()
+        await button.click()
+        await until(() => submissions.length === 2)
+        await tab.close()
+      })
+
+      test('asks for the incidents only when the user does', async () => {
+        const tab = await browser.newPage()
+        tab.setDefaultTimeout(TEST_TIMEOUT_MS)
+        let surveys = 0
+        tab.on('request', (request) => (surveys += Number(request.url().includes('/v1/history'))))
+        const waitForPoll = () => tab.waitForResponse(/v1\/status/)
+        await tab.goto(cluster.url('n1'))
+        await tab.getByRole('slider').press('Home')
+        expect(surveys).toBe(0)
+        await tab.getByText('Timeline of incidents').click()
+        await tab.locator('.sentences button').first().waitFor()
+        await tab.getByRole('slider').press('End')
+        await waitForPoll()
+        expect(surveys).toBe(1)
+        const [all] = await Promise.all([
+          tab.waitForResponse(/v1\/history/),
+          tab.getByRole('combobox', { name: 'Show' }).selectOption('Infinity'),
+        ])
+        expect(all.status()).toBe(200)
+        await tab.locator('.incidents .gaps').waitFor()
+        await tab.close()
       })
 
       test.each([

@@ -43,6 +43,7 @@ import {
   findTakenPorts,
 } from '../../../src/features/local-cluster/cli/ports.ts'
 import {
+  findReusedFlags,
   buildAgentArguments,
   sharedEnvironment,
   readStderrTail,
@@ -606,6 +607,23 @@ test("the error log excerpt covers only the agent's latest start", async () => {
     await until(() => readStderrTail(dir, 'n1').endsWith(words), 'the output of the agent')
   }
   expect(readStderrTail(dir, 'n1')).toBe('now')
+})
+
+test.each([
+  ['--expect 3 --kv --profile calm --new --keyring k', '', '--kv'],
+  [
+    '--kv true --join token --storage=./engine.js',
+    '--profile wan',
+    '--kv true --storage=./engine.js',
+  ],
+  ['--kv --storage a.js', '--kv', '--storage a.js'],
+  ['--kv --storage a.js', '--storage b.js', '--kv'],
+  ['--kv --storage a.js', '--kv=false', ''],
+  ['--kv --storage a.js', '--external-data', ''],
+  ['--external-data', '', '--external-data'],
+  ['--external-data', '--kv', ''],
+])('after a start with "%s", one with "%s" reuses "%s"', (previous, given, expected) => {
+  expect(findReusedFlags(previous.split(' '), given.split(' ')).join(' ')).toBe(expected)
 })
 
 test('flags of the previous start that are now omitted are listed', () => {

@@ -1,4 +1,5 @@
 /** The output of `murmur doctor`: for each problem its causes, impact, steps and runbook link. */
+import { at } from '../../../base/assert.ts'
 import type { DoctorResponse } from '../../../client/api/change-schemas.ts'
 import { summarizeImpact } from '../core/diagnosis/impact.ts'
 import { describeFailures } from '../core/diagnosis/single-failures.ts'
@@ -36,20 +37,33 @@ export function formatDoctorReport(
   ]
 }
 
-/**
- * Findings with the same remedy are one problem: a node that is down causes several findings, and
- * so does a batch of changes.
- */
 export function formatProblems(
   findings: readonly Finding[],
   url: string,
   format: TextFormat,
 ): string[] {
-  const criticalFirst = [...findings].sort((a, b) => Number(b.grave) - Number(a.grave))
-  return [...Map.groupBy(criticalFirst, getRemedy).values()].flatMap((problem, index) => [
+  return listProblems(findings).flatMap((problem, index) => [
     ...(index === 0 ? [] : ['']),
     ...formatProblem(problem, url, format),
   ])
+}
+
+/**
+ * Findings with the same remedy are one problem: a node that is down causes several findings, and
+ * so does a batch of changes.
+ */
+export function listProblems(findings: readonly Finding[]): Problem[] {
+  const criticalFirst = [...findings].sort((a, b) => Number(b.grave) - Number(a.grave))
+  return [...Map.groupBy(criticalFirst, getRemedy).values()].map(toProblem)
+}
+
+interface Problem {
+  readonly causes: readonly Finding[]
+  readonly impact: string
+  readonly next: string
+  readonly steps: Step[]
+  /** The finding whose section of the runbook has the procedure. */
+  readonly code: string
 }
 
 type Step = NonNullable<Finding['steps']>[number]
@@ -72,12 +86,8 @@ function mergeSteps(first: Finding, findings: readonly Finding[]): Step[] {
   ]
 }
 
-function formatProblem(findings: readonly Finding[], url: string, format: TextFormat): string[] {
-  const { columns } = format
-  const [first] = findings
-  if (first === undefined) return []
-  const impact = summarizeImpact(findings)
-  const steps = formatSteps({ next: first.next, steps: mergeSteps(first, findings) }, format)
+function toProblem(findings: readonly Finding[]): Problem {
+  const first = at(findings, 0)
   const datacenter = findings.find((each) => each.code === 'datacenter.down')
   // An outage causes the other findings, so it comes first. A datacenter's finding names its nodes.
   const outages = findings.filter((each) => each.code === (datacenter?.code ?? 'node.down'))
@@ -91,6 +101,14 @@ function formatProblem(findings: readonly Finding[], url: string, format: TextFo
     datacenter ??
     (first.grave ? undefined : findings.find((each) => each.code === 'node.down')) ??
     first
+  const impact = summarizeImpact(findings)
+  return { causes, impact, next: first.next, steps: mergeSteps(first, findings), code }
+}
+
+function formatProblem(problem: Problem, url: string, format: TextFormat): string[] {
+  const { columns } = format
+  const { causes, impact, code } = problem
+  const steps = formatSteps(problem, format)
   return [
     'Problem:',
     ...causes.flatMap((each) =>

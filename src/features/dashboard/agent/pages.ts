@@ -2,16 +2,9 @@
  * `GET /` and `/runbook`: the web pages, each built as a single HTML file. They are read on every
  * request and not cached.
  */
-import { readFile } from 'node:fs/promises'
 import { errorResponse } from '../../../agent/api/error-response.ts'
 import { HttpResponse } from '../../../agent/api/http-response.ts'
-import { getModuleUrl } from '../../../agent/system/module-url.ts'
-
-/**
- * The location of the pages relative to an application's bundle, the CLI bundle, the compiled
- * library and the source tree.
- */
-const PAGE_DIRECTORIES = ['.', '..', '../../..', '../../../../dist']
+import { readBuiltPage } from '../../common/agent/built-pages.ts'
 
 const HEADERS = {
   'content-type': 'text/html; charset=utf-8',
@@ -23,11 +16,8 @@ const HEADERS = {
 }
 
 export async function servePage(name: 'dashboard' | 'runbook'): Promise<HttpResponse> {
-  for (const directory of PAGE_DIRECTORIES) {
-    const path = new URL(`${directory}/${name}.html`, getModuleUrl(import.meta.filename))
-    const page = await readFile(path).catch(() => undefined)
-    if (page !== undefined) return new HttpResponse(200, page, HEADERS)
-  }
+  const page = await readBuiltPage(name)
+  if (page !== undefined) return new HttpResponse(200, page, HEADERS)
   const message = 'This build of the agent does not include the web pages.'
   const next =
     `In a checkout, run \`npm run build\`. In a bundled application, ` +

@@ -74,6 +74,7 @@ export function App() {
     <ChangeProvider
       self={{ hostId: view.self.hostId, clusterId: view.cluster.clusterId }}
       roles={isOutdated ? NO_ROLES : view.access.roles}
+      entries={historyEntries}
       onSubmitted={() => live.refreshSoon()}
     >
       <PageHeader liveState={liveState} view={view} onTokenChange={() => live.resume()} />
@@ -82,7 +83,6 @@ export function App() {
         {panels}
         <HistoryPanel
           entries={historyEntries}
-          nodes={view.status.nodes}
           selectedEntry={pastEntry}
           now={view.time}
           onSelect={setPast}

@@ -7,6 +7,7 @@ import { formatTable } from '../../../cli/layout/table.ts'
 import { formatRange, insertDayLabels } from '../../../cli/layout/time-labels.ts'
 import { formatClockTime, formatDateTime, formatElapsed } from '../../../cli/layout/time.ts'
 import type { HistoryResponse } from '../../../client/api/history-schemas.ts'
+import { formatIncidentLength, isOutage } from '../../common/cli/incident-list.ts'
 
 type Item = HistoryResponse['items'][number]
 type Incident = NonNullable<HistoryResponse['incidents']>[number]
@@ -83,24 +84,14 @@ export function formatHistory(history: HistoryResponse, all: boolean, colours: C
 function formatIncidents(incidents: readonly Incident[], colours: Colours): string[] {
   const times = incidents.map(({ start }) => Date.parse(start))
   const rows = incidents.map((incident) => {
-    const { kind, start, uncertain, text } = incident
+    const { start, uncertain, text } = incident
     return [
       formatClockTime(Date.parse(start)).slice(0, -'.000'.length) + (uncertain ? '~' : ''),
-      formatLength(incident),
-      ['down', 'cut-off', 'unreachable'].includes(kind) ? colours.red(text) : text,
+      formatIncidentLength(incident),
+      isOutage(incident) ? colours.red(text) : text,
     ]
   })
   return insertDayLabels(times, formatTable(rows))
-}
-
-function formatLength({ kind, start, end, startsAfter, endsLater }: Incident): string {
-  if (end === null) return 'open'
-  const millis = Date.parse(end) - Date.parse(start)
-  const isLeast = startsAfter !== undefined || endsLater === true
-  if (millis < 1000) return isLeast ? '?' : kind === 'event' || kind === 'ring' ? '' : '<1 s'
-  const length =
-    millis < 59_500 ? `${Math.round(millis / 1000)} s` : formatElapsed(Math.max(millis, 60_000))
-  return isLeast ? `>${length}` : length
 }
 
 function formatItems(items: readonly Item[], colours: Colours): string[] {

@@ -105,6 +105,8 @@ const UP_EXAMPLES = `
 is easy to read and streaming is slow enough to watch. Agent flags can set other values. It also
 writes 1,000 rows to the keyspace sample.
 
+Of the agent flags of the previous start, only --kv, --storage and --external-data are reused.
+
 Examples:
   murmur local up --sample --watch
   murmur local up -n 3 --base-port 9000 --detach

@@ -39,7 +39,7 @@ import { formatHints, formatProvisionalNote } from './hints.ts'
 import { formatDirFlag, getInvocationName } from './invocation.ts'
 import { createChangePanel, trackChanges } from './change-panel.ts'
 import { StepTracker } from '../../common/cli/change-steps.ts'
-import { overrideFlags, terminateAgent } from './process.ts'
+import { findReusedFlags, overrideFlags, terminateAgent } from './process.ts'
 import {
   readLocalState,
   type LocalAgent,
@@ -117,7 +117,9 @@ export class LocalUp {
       )
     const expectBootstrap = expect === undefined ? [] : ['--expect', String(expect)]
     const keys = options.secure === true ? ['--keyring', await ensureKeyring(this.dir)] : []
-    const all = overrideFlags([...expectBootstrap, ...keys], flags)
+    const previousFlags = readLocalState(this.dir)?.flags ?? []
+    const reused = findReusedFlags(previousFlags, flags)
+    const all = overrideFlags([...expectBootstrap, ...keys, ...reused], flags)
     const removeStopHandler = this.context.onStop(() => this.handleStopSignal())
     try {
       const hasRingFlag = all.some((flag) => RING_FLAGS.test(flag))
@@ -126,8 +128,9 @@ export class LocalUp {
         !hasRingFlag &&
         !all.some((flag) => EXTERNAL_STORE_FLAGS.test(flag))
       const clusterOptions = { dir: this.dir, count, basePort, flags: all, withSample }
-      const previousFlags = readLocalState(this.dir)?.flags ?? []
       const agents = await withFileLock(this.dir, () => startCluster(clusterOptions))
+      if (reused.length > 0)
+        this.context.err.write(`Reusing ${reused.join(' ')}, which the stored data needs.\n`)
       this.context.err.write(formatDroppedFlags(previousFlags, all))
       if (options.sample && this.sample === undefined)
         this.context.err.write(withSample ? formatExistingNote(this.dir) : FLAGS_NOTE)

@@ -12,8 +12,10 @@ import {
   sendJsonRequest as request,
   RESPONSE_TIMEOUT_MS,
 } from '../live/api.ts'
+import type { HistoryEntry } from '../past/history.ts'
 import { CopyableCommand, AgentMessage } from '../message.tsx'
 import type { ChangeDraft, DraftInput } from './draft.ts'
+import { OutdatedNotice, type OutdatedPreview } from './outdated-notice.tsx'
 import { Preview } from './preview.tsx'
 
 export interface ChangeTarget {
@@ -29,23 +31,24 @@ interface ChangeDialogProps {
    * to another agent by now.
    */
   readonly target: ChangeTarget
+  /** The agent's events, which say what has outdated a preview. */
+  readonly entries: readonly HistoryEntry[]
   readonly onSubmitted: () => void
   readonly onClose: () => void
 }
 
 const SUBMITTED_MESSAGE = 'Submitted. The change continues even if you close this page.'
-const OUTDATED_MESSAGE = 'Not submitted, because the cluster has changed. This is the new preview.'
 const UNKNOWN_OUTCOME_MESSAGE =
   'No response from the agent. The change may have been applied; check before you retry.'
 
 /** The dialog's progress: nothing sent yet, previewed, rejected or submitted. */
 type Stage =
   | { readonly kind: 'open' }
-  | { readonly kind: 'previewed'; readonly preview: PreviewResponse; readonly hasChanged: boolean }
+  | { readonly kind: 'previewed'; readonly preview: PreviewResponse }
   | { readonly kind: 'rejected'; readonly message: string }
   | { readonly kind: 'submitted' }
 
-export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDialogProps) {
+export function ChangeDialog({ draft, target, entries, onSubmitted, onClose }: ChangeDialogProps) {
   const dialogRef = useRef<HTMLDialogElement>(null)
   const statusRef = useRef<HTMLDivElement>(null)
   const initialValues = Object.fromEntries(
@@ -56,7 +59,14 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
   const [stage, setStage] = useState<Stage>({ kind: 'open' })
   /** Whether the change has been sent and its response is pending. */
   const [isSent, setSent] = useState(false)
-  const { build, command, problem } = draft.request(input)
+  const [outdated, setOutdated] = useState<OutdatedPreview | undefined>(undefined)
+  /** Whether the user has confirmed the preview that replaced an outdated one. */
+  const [isReviewed, setReviewed] = useState(false)
+  /** The time of the last event before the latest preview. */
+  const previewedAfter = useRef(0)
+  const latestEntries = useRef(entries)
+  latestEntries.current = entries
+  const { build, command, problem, warning } = draft.request(input)
   /** Responses to earlier requests are ignored, because the input has changed since. */
   const latestRequestId = useRef(0)
   const send = async (dry: boolean): Promise<void> => {
@@ -80,20 +90,29 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
         await post(build(false, stage.kind === 'previewed' ? stage.preview : undefined))
         return true
       } catch (error) {
-        if (error instanceof ClientError && error.code === 'change.outdated') return false
-        throw error
+        if (!(error instanceof ClientError) || error.code !== 'change.outdated') throw error
+        // What the user confirmed was another plan.
+        setTyped('')
+        setReviewed(false)
+        setOutdated({ why: error.message, after: previewedAfter.current })
+        updateStage({ kind: 'open' })
+        return false
       }
     }
     let mayBeApplied = !dry
-    if (!dry) setSent(true)
+    if (!dry) {
+      setSent(true)
+      setOutdated(undefined)
+    }
     try {
       if (!dry && (await submit())) {
         updateStage({ kind: 'submitted' })
         onSubmitted()
       } else {
         mayBeApplied = false
+        previewedAfter.current = latestEntries.current.at(-1)?.time ?? 0
         const preview = v.parse(getResponseSchema('POST /v1/changes'), await post(build(true)))
-        updateStage({ kind: 'previewed', preview, hasChanged: !dry })
+        updateStage({ kind: 'previewed', preview })
       }
     } catch (error) {
       const isUnknown = mayBeApplied && !isErrorResponse(error)
@@ -118,8 +137,10 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
     : stage.kind !== 'submitted'
   // A row key may begin or end with a space, so the untrimmed input is accepted too.
   const isConfirmed =
-    draft.confirmationText === undefined ||
-    [typedText, typedText.trim()].includes(draft.confirmationText)
+    draft.confirmationText === undefined
+      ? outdated === undefined || isReviewed
+      : [typedText, typedText.trim()].includes(draft.confirmationText)
+  const isSubmitting = isSent && outdated === undefined
   return (
     <dialog ref={dialogRef} class="card" onClose={onClose} aria-labelledby="change-title">
       <form
@@ -146,15 +167,15 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
         {draft.description !== undefined && <p class="free-text">{draft.description}</p>}
         <Fields draft={draft} input={input} isSent={isSent} onInputChange={setInput} />
         <div role="status" ref={statusRef} tabIndex={-1}>
-          {stage.kind === 'previewed' && stage.hasChanged && (
-            <p class="critical">{OUTDATED_MESSAGE}</p>
-          )}
+          {outdated !== undefined && <OutdatedNotice {...{ outdated, entries, stage }} />}
           {stage.kind === 'previewed' && <Preview preview={stage.preview} />}
+          {canSubmit && warning !== undefined && <p class="critical">Warning: {warning}</p>}
           {stage.kind === 'rejected' && (
             <p class="critical">
               <AgentMessage text={stage.message} />
             </p>
           )}
+          {isSubmitting && <p class="soft">Waiting for the agent's response …</p>}
           {stage.kind === 'submitted' && <p>{draft.doneMessage ?? SUBMITTED_MESSAGE}</p>}
         </div>
         {stage.kind !== 'submitted' && canSubmit && draft.confirmationText !== undefined && (
@@ -169,6 +190,16 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
             />
           </label>
         )}
+        {canSubmit && outdated !== undefined && draft.confirmationText === undefined && (
+          <label>
+            <input
+              type="checkbox"
+              checked={isReviewed}
+              onChange={(event) => setReviewed(event.currentTarget.checked)}
+            />{' '}
+            I have read the new preview
+          </label>
+        )}
         <p class="soft">
           Equivalent command: <CopyableCommand>{command}</CopyableCommand>
         </p>
@@ -177,14 +208,14 @@ export function ChangeDialog({ draft, target, onSubmitted, onClose }: ChangeDial
             <button
               type="submit"
               class="strong"
-              disabled={canSubmit && !isConfirmed}
+              disabled={isSent || (canSubmit && !isConfirmed)}
               onClick={(event) => {
                 // Otherwise the second click of a double click on "Preview" would submit the change
                 // unseen.
                 if (event.detail > 1) event.preventDefault()
               }}
             >
-              {canSubmit ? draft.title : 'Preview'}
+              {isSubmitting ? 'Submitting …' : canSubmit ? draft.title : 'Preview'}
             </button>
           )}
           <button type="button" onClick={() => dialogRef.current?.close()}>

@@ -4,6 +4,7 @@
  */
 import { decodeChangeLabel, toCommandLabel } from '../../../../base/text/change-labels.ts'
 import { escapeText } from '../../../../base/text/escape-text.ts'
+import { formatCount } from '../../../../base/text/quantity.ts'
 import { shellQuote } from '../../../../base/text/shell-quote.ts'
 import type { PreviewResponse } from '../../../../client/api/change-schemas.ts'
 import type { NodeResponse } from '../../../../client/api/response-schemas.ts'
@@ -67,6 +68,8 @@ export interface DraftRequest {
   readonly command: string
   /** A validation error, if the input is invalid. */
   readonly problem?: string
+  /** A doubt about valid input, which the agent's preview does not raise. */
+  readonly warning?: string | undefined
 }
 
 function createRingRequest(body: ChangeBody, command: string): DraftRequest {
@@ -277,7 +280,31 @@ export function createKeyspaceDraft(
   nodes: readonly Pick<NodeResponse, 'dc' | 'state' | 'tokens'>[],
 ): ChangeDraft {
   const dcs = listDataDatacenters(nodes)
-  return keyspaceDraft('create', '', dcs.map((dc) => `${dc}=3`).join(), dcs)
+  const draft = keyspaceDraft('create', '', dcs.map((dc) => `${dc}=3`).join(), dcs)
+  const request: ChangeDraft['request'] = (input) => {
+    const factors = parseReplicationOption(input.values['replication']?.trim() ?? '', dcs)
+    const warning = typeof factors === 'string' ? undefined : checkFactors(factors, nodes)
+    return { ...draft.request(input), warning }
+  }
+  return { ...draft, request }
+}
+
+/** An agent accepts any factors for a new keyspace, because its nodes may be yet to come. */
+function checkFactors(
+  replication: Readonly<Record<string, string>>,
+  nodes: readonly Pick<NodeResponse, 'dc' | 'state' | 'tokens'>[],
+): string | undefined {
+  const factors = Object.entries(replication)
+  if (factors.every(([, factor]) => Number(factor) === 0))
+    return 'The keyspace would have no replicas, so it could store no row.'
+  const owners = nodes.filter(({ tokens, state }) => tokens > 0 && state !== 'left')
+  for (const [name, factor] of factors) {
+    const isSimple = name === 'replication_factor'
+    const { length } = owners.filter(({ dc }) => isSimple || dc === name)
+    if (Number(factor) > length)
+      return `The replication factor is ${factor}, but ${isSimple ? 'the ring' : name} has ${formatCount(length, 'node')}.`
+  }
+  return undefined
 }
 
 export function dropKeyspaceDraft(name: string): ChangeDraft {

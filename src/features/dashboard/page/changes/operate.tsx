@@ -3,7 +3,8 @@
  * required role.
  */
 import { createContext, type ComponentChildren } from 'preact'
-import { useContext, useState } from 'preact/hooks'
+import { useContext, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import type { HistoryEntry } from '../past/history.ts'
 import { ChangeDialog, type ChangeTarget } from './change-dialog.tsx'
 import type { ChangeDraft } from './draft.ts'
 
@@ -27,6 +28,7 @@ interface ChangeProviderProps {
   /** The agent and cluster that currently serve the page. */
   readonly self: ChangeTarget
   readonly roles: readonly string[]
+  readonly entries: readonly HistoryEntry[]
   /** Called after any change has been submitted. */
   readonly onSubmitted: () => void
   readonly children: ComponentChildren
@@ -36,7 +38,13 @@ interface ChangeProviderProps {
  * Provides the user's roles to the buttons inside it, and renders the dialog of the button that was
  * pressed.
  */
-export function ChangeProvider({ self, roles, onSubmitted, children }: ChangeProviderProps) {
+export function ChangeProvider({
+  self,
+  roles,
+  entries,
+  onSubmitted,
+  children,
+}: ChangeProviderProps) {
   const [opened, open] = useState<OpenDialog | undefined>(undefined)
   const openDialog = (draft: ChangeDraft): void =>
     open({ draft, target: self, panel: document.activeElement?.closest('section') })
@@ -47,6 +55,7 @@ export function ChangeProvider({ self, roles, onSubmitted, children }: ChangePro
         <ChangeDialog
           draft={opened.draft}
           target={opened.target}
+          entries={entries}
           onSubmitted={onSubmitted}
           onClose={() => {
             open(undefined)
@@ -80,9 +89,19 @@ interface ChangeButtonProps {
 
 export function ChangeButton({ draft, children }: ChangeButtonProps) {
   const { open } = useContext(ChangeContext)
-  if (!useRole(draft.role ?? 'operate')) return null
+  const buttonRef = useRef<HTMLButtonElement>(null)
+  const isAllowed = useRole(draft.role ?? 'operate')
+  // A change may also remove its button some time after the dialog has closed.
+  useLayoutEffect(() => {
+    const button = buttonRef.current
+    const panel = button?.closest('section')
+    return () => {
+      if (document.activeElement === button) queueMicrotask(() => restoreFocus(panel))
+    }
+  }, [isAllowed])
+  if (!isAllowed) return null
   return (
-    <button type="button" aria-label={draft.title} onClick={() => open(draft)}>
+    <button ref={buttonRef} type="button" aria-label={draft.title} onClick={() => open(draft)}>
       {children ?? draft.title} …
     </button>
   )

@@ -8,19 +8,24 @@ export interface RowRef {
 }
 
 /**
- * @param currentValue the current value: null if the row does not exist, undefined if no replica
+ * @param lastValue the value that was last read: null if the row does not exist, undefined if no replica
  *   responded
+ * @param readAt the time of day at which it was read
  */
-export function writeRowDraft(row: RowRef, currentValue: string | null | undefined): ChangeDraft {
+export function writeRowDraft(
+  row: RowRef,
+  lastValue: string | null | undefined,
+  readAt: string,
+): ChangeDraft {
   const noValueMessage =
-    currentValue === null
-      ? 'This creates a new row.'
+    lastValue === null
+      ? `This creates the row, which did not exist at ${readAt}.`
       : 'No replica responded, so this may overwrite a row.'
   return {
     title: `Write ${row.key}`,
     description:
-      typeof currentValue === 'string'
-        ? `This overwrites the current value: ${currentValue}`
+      typeof lastValue === 'string'
+        ? `This overwrites whatever the row holds by then. At ${readAt}, that was: ${lastValue}`
         : noValueMessage,
     fields: [{ name: 'value', label: 'Value', value: '', isMultiline: true }],
     doneMessage: 'Row written.',
@@ -33,10 +38,10 @@ export function writeRowDraft(row: RowRef, currentValue: string | null | undefin
   }
 }
 
-export function deleteRowDraft(row: RowRef, currentValue: string): ChangeDraft {
+export function deleteRowDraft(row: RowRef, lastValue: string, readAt: string): ChangeDraft {
   return {
     title: `Delete ${row.key}`,
-    description: `This deletes the row from all replicas. Current value: ${currentValue}`,
+    description: `This deletes the row from all replicas, whatever it holds by then. At ${readAt}, that was: ${lastValue}`,
     doneMessage: 'Row deleted.',
     role: 'rows',
     confirmationText: row.key,

@@ -46,8 +46,12 @@ export function hasToken(): boolean {
 export async function callApi<R extends Route>(
   route: R,
   input: RouteInput<R>,
+  options: Pick<RequestOptions, 'signal' | 'timeoutMs'> = {},
 ): Promise<v.InferOutput<ResponseSchema<R>>> {
-  return v.parse(getResponseSchema(route), await sendJsonRequest(buildHttpRequest(route, input)))
+  return v.parse(
+    getResponseSchema(route),
+    await sendJsonRequest({ ...buildHttpRequest(route, input), ...options }),
+  )
 }
 
 /**
@@ -57,7 +61,7 @@ export async function callApi<R extends Route>(
 export async function sendJsonRequest({
   path,
   ...options
-}: HttpRequestSpec & Pick<RequestOptions, 'headers' | 'timeoutMs'>): Promise<unknown> {
+}: HttpRequestSpec & Pick<RequestOptions, 'headers' | 'signal' | 'timeoutMs'>): Promise<unknown> {
   const sentAt = Date.now()
   const response = await sendAuthorized(path, options)
   updateClockOffset(sentAt, Date.parse(response.headers.get('date') ?? ''))

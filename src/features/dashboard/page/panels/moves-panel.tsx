@@ -2,7 +2,11 @@
  * The range movements and pending change requests, with their estimated completion and what each is
  * waiting for.
  */
-import { decodeChangeLabel, toCommandLabel } from '../../../../base/text/change-labels.ts'
+import {
+  decodeChangeLabel,
+  toCommandLabel,
+  toNounPhrase,
+} from '../../../../base/text/change-labels.ts'
 import { formatBytes, formatSeconds } from '../../../../base/text/quantity.ts'
 import type { MovesResponse } from '../../../../client/api/change-schemas.ts'
 import { cancelDraft } from '../changes/draft.ts'
@@ -26,7 +30,8 @@ export function MovesPanel({ moves: response }: { readonly moves: MovesResponse 
         {intents.map(({ id, what, stateSince, startsAt, why }) => (
           <li key={id}>
             <p>
-              <strong>{toCommandLabel(what) || id}</strong> is pending: <AgentMessage text={why} />.
+              <strong>{describeRequest(what, [...moves, ...intents]) || id}</strong> is pending:{' '}
+              <AgentMessage text={why} />.
             </p>
             <span class="soft">
               {startsAt === undefined ? formatSince(stateSince) : formatStart(startsAt)}
@@ -83,6 +88,16 @@ function MoveItem({
       )}
     </li>
   )
+}
+
+/** The label of a cancellation has only the ID of its target. */
+function describeRequest(
+  label: string,
+  changes: readonly { readonly id: string; readonly what: string }[],
+): string {
+  const { kind, subject } = decodeChangeLabel(label)
+  const target = changes.find(({ id }) => kind === 'cancel' && id === subject)
+  return target ? `cancel the ${toNounPhrase(target.what)}` : toCommandLabel(label)
 }
 
 function formatStart(time: string): string {

@@ -2,8 +2,9 @@
  * The details of one node: its outages and their causes, whether it is safe to stop, and the
  * evidence in order.
  */
-import { findOutages, findUpSince, type OutagePeriod } from './outages.ts'
+import { findOutages, findUpSince, selectEarlierOutages, type OutagePeriod } from './outages.ts'
 import type { Explanation } from '../../../../client/api/response-schemas.ts'
+import { describeOutageGaps } from '../../../../cli/layout/history-gaps.ts'
 import { describeOutageCause } from '../../../../cli/layout/outage-causes.ts'
 import { describeSuspicion, formatPhi } from '../../../../cli/layout/phi.ts'
 import { formatElapsed, formatMillis } from '../../../../cli/layout/time.ts'
@@ -37,6 +38,8 @@ export function NodeDetail({ node, view }: NodeDetailProps) {
   const needed = view.doctor.needed.find((each) => each.hostId === hostId)
   const ringVersion = view.cluster.versions.find(({ nodes }) => nodes.includes(name))
   const outages = findOutages(explanation?.evidence ?? []).slice(-MAX_OUTAGES_SHOWN)
+  const earlier = explanation?.earlierOutages ?? []
+  const shownEarlier = selectEarlierOutages(earlier, MAX_OUTAGES_SHOWN - outages.length)
   return (
     <div class="detail">
       <p>
@@ -52,12 +55,17 @@ export function NodeDetail({ node, view }: NodeDetailProps) {
       {explanation !== undefined && explanation.since !== null && outages.length === 0 && (
         <p>{`${name} has been up since ${formatUpSince(explanation, view)}.`}</p>
       )}
-      {explanation?.earlierOutages
-        ?.toReversed()
-        .slice(0, MAX_OUTAGES_SHOWN - outages.length)
-        .map((outage) => (
-          <p key={outage.from}>{formatEarlierOutage(name, outage, view)}</p>
-        ))}
+      {shownEarlier.map((outage) => (
+        <p key={outage.from}>{formatEarlierOutage(name, outage, view)}</p>
+      ))}
+      {shownEarlier.length < earlier.length && (
+        <p class="soft">For the others, open the timeline of incidents under Events.</p>
+      )}
+      {describeOutageGaps(explanation?.historyGaps).map((note) => (
+        <p key={note} class="soft">
+          {note}
+        </p>
+      ))}
       {explanation !== undefined && (
         <StepList steps={formatStepTexts(explanation)} advice={explanation} />
       )}
@@ -141,7 +149,9 @@ function listMoves({ hostId }: ViewNode, { moves }: DashboardView) {
 function formatUpSince(explanation: Explanation, { self, time }: DashboardView): string {
   const { evidence, earlierOutages = [], since } = explanation
   const from = findUpSince(evidence) ?? (earlierOutages.length > 0 ? since : null) ?? undefined
-  return from === undefined ? `${self.name} first saw it` : formatTimeOfDay(from, time)
+  if (from === undefined) return `${self.name} first saw it`
+  // An agent's own stall is an outage that leaves no evidence.
+  return formatTimeOfDay(Math.max(from, ...earlierOutages.map(({ to }) => to ?? 0)), time)
 }
 
 function formatOutage(name: string, { from, to, cause }: OutagePeriod, now: number): string {

@@ -36,3 +36,15 @@ export function findUpSince(evidence: readonly EvidenceEntry[]): number | undefi
   if (evidence.length < MAX_EVIDENCE_ENTRIES) return undefined
   return (evidence.findLast(({ kind }) => kind === 'up') ?? evidence[0])?.time
 }
+
+/** Returns the latest outages first. An agent's own stalls get only the room that others leave. */
+export function selectEarlierOutages(
+  outages: readonly OutagePeriod[],
+  count: number,
+): OutagePeriod[] {
+  return outages
+    .toReversed()
+    .sort((a, b) => Number(a.cause === 'stall') - Number(b.cause === 'stall'))
+    .slice(0, count)
+    .sort((a, b) => b.from - a.from)
+}

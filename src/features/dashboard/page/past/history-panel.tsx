@@ -1,17 +1,15 @@
 /**
- * The event timeline: a lane for each node that was not up, and a marker for each ring change. Its
- * slider selects an earlier time, which the ring panel then shows.
+ * The past: the cluster's incidents, and this agent's events. The slider selects an earlier time,
+ * which the ring panel then shows.
  */
 import { useState } from 'preact/hooks'
-import { compareNatural } from '../../../../base/text/natural-order.ts'
-import type { ViewNode } from '../live/view.ts'
 import { formatTimeOfDay } from '../format.ts'
-import { isUnavailable, findUnavailableIntervals, type HistoryEntry } from './history.ts'
-import { SPANS, computeTicks, createTimeline, type Timeline } from './timeline.ts'
+import type { HistoryEntry } from './history.ts'
+import { PastIncidents } from './past-incidents.tsx'
+import { INCIDENTS_SPAN, SPANS, computeTicks, createTimeline } from './timeline.ts'
 
 interface HistoryPanelProps {
   readonly entries: readonly HistoryEntry[]
-  readonly nodes: readonly ViewNode[]
   /** The selected history entry; undefined for the present. */
   readonly selectedEntry: HistoryEntry | undefined
   readonly now: number
@@ -20,8 +18,6 @@ interface HistoryPanelProps {
 
 /** The number of events listed, ending at the selected one. */
 const MAX_EVENTS_SHOWN = 10
-/** Nodes beyond this number are only counted. */
-const MAX_LANES = 8
 /** How many history entries each key moves the slider by. */
 const SLIDER_KEY_STEPS: Readonly<Record<string, number>> = {
   ArrowLeft: -1,
@@ -34,8 +30,9 @@ const SLIDER_KEY_STEPS: Readonly<Record<string, number>> = {
   End: Infinity,
 }
 
-export function HistoryPanel({ entries, nodes, selectedEntry, now, onSelect }: HistoryPanelProps) {
+export function HistoryPanel({ entries, selectedEntry, now, onSelect }: HistoryPanelProps) {
   const [span, setSpan] = useState<number | undefined>(undefined)
+  const [showsIncidents, setShowsIncidents] = useState(false)
   const last = entries.length
   // A selected entry that has been dropped was older than all remaining ones, so fall back to the
   // first.
@@ -67,9 +64,22 @@ export function HistoryPanel({ entries, nodes, selectedEntry, now, onSelect }: H
           </select>
         </label>
       </div>
+      <details
+        class="past-incidents"
+        onToggle={({ currentTarget: { open } }) => {
+          setShowsIncidents(open)
+          // A span that follows the events would ask all agents again whenever it changed.
+          if (open) setSpan(span ?? INCIDENTS_SPAN)
+        }}
+      >
+        <summary>Timeline of incidents, from all agents</summary>
+        {showsIncidents && span !== undefined && (
+          <PastIncidents span={span} cursor={selectedEntry?.time} />
+        )}
+      </details>
       {last > 0 && (
         <div class="past">
-          <Lanes {...{ entries, nodes, timeline, now }} selectedTime={selectedEntry?.time ?? now} />
+          <p class="soft">This agent's events. Drag the slider to see an earlier ring.</p>
           <input
             type="range"
             aria-label="Show the ring at an earlier time"
@@ -108,54 +118,6 @@ export function HistoryPanel({ entries, nodes, selectedEntry, now, onSelect }: H
         ))}
       </ol>
     </section>
-  )
-}
-
-interface LanesProps {
-  readonly entries: readonly HistoryEntry[]
-  readonly nodes: readonly ViewNode[]
-  readonly timeline: Timeline
-  readonly now: number
-  /** The selected time, in epoch milliseconds. */
-  readonly selectedTime: number
-}
-
-function Lanes({ entries, nodes, timeline, now, selectedTime }: LanesProps) {
-  const affected = new Set(
-    entries.flatMap(({ livenesses }) =>
-      [...livenesses].filter(([, liveness]) => isUnavailable(liveness)).map(([hostId]) => hostId),
-    ),
-  )
-  const lanes = nodes
-    .filter(({ hostId }) => affected.has(hostId))
-    .sort((a, b) => compareNatural(a.name, b.name))
-  const records = entries.filter(
-    ({ event, time }) => event === 'ring.changed' && time >= timeline.from,
-  )
-  return (
-    <div class="lanes" aria-hidden="true">
-      <div class="lane">
-        <span>ring</span>
-        {records.map(({ id, time }) => (
-          <i key={id} class="record" style={{ left: percent(timeline.toPosition(time)) }} />
-        ))}
-      </div>
-      {lanes.slice(0, MAX_LANES).map(({ hostId, name }) => (
-        <div key={hostId} class="lane">
-          <span>{name}</span>
-          {findUnavailableIntervals(entries, hostId, now)
-            .filter(({ to }) => to >= timeline.from)
-            .map(({ liveness, from, to }) => {
-              const left = timeline.toPosition(from)
-              const right = timeline.toPosition(to)
-              const style = { left: percent(left), width: percent(right - left) }
-              return <i key={from} class={liveness} style={style} />
-            })}
-        </div>
-      ))}
-      {lanes.length > MAX_LANES && <p class="soft">and {lanes.length - MAX_LANES} more nodes</p>}
-      <i class="cursor" style={{ left: percent(timeline.toPosition(selectedTime)) }} />
-    </div>
   )
 }
 

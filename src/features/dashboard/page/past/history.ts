@@ -141,36 +141,3 @@ export function getNodesAt(
     return [{ ...node, liveness: isAbsent ? 'down' : seen, state: 'normal' } as const]
   })
 }
-
-/** Whether a node was suspected, down or gone. */
-export function isUnavailable(liveness: PastLiveness): boolean {
-  return liveness !== 'up' && liveness !== 'unknown'
-}
-
-/** A period during which a node had one liveness. */
-export interface LivenessInterval {
-  readonly liveness: PastLiveness
-  /** Epoch milliseconds, like `to`. */
-  readonly from: number
-  readonly to: number
-}
-
-/** Returns the periods during which a node was not up. */
-export function findUnavailableIntervals(
-  entries: readonly HistoryEntry[],
-  hostId: string,
-  now: number,
-): LivenessInterval[] {
-  const intervals: LivenessInterval[] = []
-  let before: PastLiveness = 'up'
-  for (const { livenesses, time } of entries) {
-    const liveness = livenesses.get(hostId) ?? 'up'
-    if (liveness === before) continue
-    const last = intervals.at(-1)
-    if (last !== undefined && isUnavailable(before))
-      intervals[intervals.length - 1] = { ...last, to: time }
-    if (isUnavailable(liveness)) intervals.push({ liveness, from: time, to: now })
-    before = liveness
-  }
-  return intervals
-}

@@ -7,6 +7,9 @@ const MINUTE = 60 * SECOND
 const HOUR = 60 * MINUTE
 const DAY = 24 * HOUR
 
+/** The span with which the incidents open, unless the user has chosen one. */
+export const INCIDENTS_SPAN = DAY
+
 export const SPANS = [
   { name: 'last 10 minutes', millis: 10 * MINUTE },
   { name: 'last hour', millis: HOUR },
@@ -54,16 +57,23 @@ const TICK_INTERVALS_MS = [
   ...[1, 2, 7, 14, 30, 90, 365].map((count) => count * DAY),
 ]
 const MAX_TICKS = 6
-/** The fractions at each end of the timeline that have no space for a tick. */
-const TICK_MARGINS = { left: 0.03, right: 0.2 }
+/** The fraction at the start of the timeline that has no space for a tick. */
+const LEFT_MARGIN = 0.03
 
 export interface Tick {
   readonly time: number
   readonly label: string
 }
 
-/** Returns ticks at round times in the browser's time zone. */
-export function computeTicks({ from, toPosition }: Timeline, now: number): Tick[] {
+/**
+ * Returns ticks at round times in the browser's time zone.
+ * @param rightMargin the fraction at the end that has none. The default leaves space for "now"
+ */
+export function computeTicks(
+  { from, toPosition }: Timeline,
+  now: number,
+  rightMargin = 0.2,
+): Tick[] {
   const step = TICK_INTERVALS_MS.find((each) => (now - from) / each <= MAX_TICKS) ?? now - from
   const offset = new Date(from).getTimezoneOffset() * MINUTE
   // Daylight saving shifts the clock by an hour, which affects only ticks that are more than an
@@ -73,7 +83,7 @@ export function computeTicks({ from, toPosition }: Timeline, now: number): Tick[
   for (let local = Math.ceil((from - offset) / step) * step; toEpoch(local) < now; local += step) {
     const time = toEpoch(local)
     const position = toPosition(time)
-    if (position < TICK_MARGINS.left || position > 1 - TICK_MARGINS.right) continue
+    if (position < LEFT_MARGIN || position > 1 - rightMargin) continue
     const clock = formatClockTime(time).slice(0, step < MINUTE ? 8 : 5)
     ticks.push({ time, label: step < DAY ? clock : formatDateTime(time).slice(0, 10) })
   }

@@ -1,7 +1,7 @@
 /**
  * The ring diagram for a keyspace, with its caption and legend, and a key lookup form.
  */
-import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
+import { useMemo, useRef, useState } from 'preact/hooks'
 import type { EndpointsResponse } from '../../../../client/api/response-schemas.ts'
 import { createKeyspaceDraft, rebalanceDraft } from '../changes/draft.ts'
 import { ChangeButton } from '../changes/operate.tsx'
@@ -11,6 +11,7 @@ import { useApi } from '../live/use-api.ts'
 import { shouldShowKeyspaces } from '../panels/keyspaces-panel.tsx'
 import { getNodesAt, type HistoryEntry } from '../past/history.ts'
 import { formatTimeOfDay } from '../format.ts'
+import { useWidth } from '../use-width.ts'
 import { KeyForm } from './key-form.tsx'
 import { assignColours, type NodeColours } from '../../../../cli/layout/node-colours.ts'
 import { formatRingCaption } from './ring-caption.ts'
@@ -122,16 +123,4 @@ export function RingPanel({ view, pastEntry, selectedHostId, onSelect }: RingPan
       )}
     </section>
   )
-}
-
-/** Returns a ref for an element, and that element's current width. */
-function useWidth() {
-  const containerRef = useRef<HTMLDivElement>(null)
-  const [width, setWidth] = useState(320)
-  useEffect(() => {
-    const observer = new ResizeObserver(([entry]) => setWidth(entry?.contentRect.width ?? 320))
-    if (containerRef.current !== null) observer.observe(containerRef.current)
-    return () => observer.disconnect()
-  }, [])
-  return [containerRef, width] as const
 }

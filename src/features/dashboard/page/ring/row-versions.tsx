@@ -1,4 +1,5 @@
 /** Each replica's version of a row, with buttons to write and delete the row. */
+import { useMemo } from 'preact/hooks'
 import type { ReplicasResponse } from '../../../../client/api/row-schemas.ts'
 import {
   describeReplicaVersion,
@@ -7,6 +8,7 @@ import {
 } from '../../../common/cli/replicas-layout.ts'
 import { ChangeButton, useRole } from '../changes/operate.tsx'
 import { deleteRowDraft, writeRowDraft, type RowRef } from '../changes/row-drafts.ts'
+import { getAgentTime } from '../live/api.ts'
 import { useApi } from '../live/use-api.ts'
 import { Table } from '../table.tsx'
 import { formatTimeOfDay } from '../format.ts'
@@ -26,6 +28,7 @@ export function RowVersions({ row, time }: RowVersionsProps) {
     canReadRows ? { ...row } : undefined,
     time,
   )
+  const readAt = formatTimeOfDay(useMemo(getAgentTime, [found]), time)
   if (found === undefined) return null
   const newest = found.replicas.find((each) => each.newest)
   const versions = Map.groupBy(found.replicas, ({ why, stamp }) => why ?? stamp ?? '')
@@ -39,8 +42,12 @@ export function RowVersions({ row, time }: RowVersionsProps) {
         ))}
       </Table>
       <p class="buttons">
-        <ChangeButton draft={writeRowDraft(row, noReplicaResponded ? undefined : currentValue)} />
-        {currentValue !== null && <ChangeButton draft={deleteRowDraft(row, currentValue)} />}
+        <ChangeButton
+          draft={writeRowDraft(row, noReplicaResponded ? undefined : currentValue, readAt)}
+        />
+        {currentValue !== null && (
+          <ChangeButton draft={deleteRowDraft(row, currentValue, readAt)} />
+        )}
       </p>
     </div>
   )
