@@ -1,6 +1,6 @@
 /** Tests the layout of the timeline of incidents. */
 import { expect, test } from '@jest/globals'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   sortBySeverity,
   type IncidentList,

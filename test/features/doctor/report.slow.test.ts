@@ -39,7 +39,10 @@ function useRole(role: keyof typeof tokens): void {
 
 function readReport(name: string): { html: string; report: ClusterReport } {
   const html = readFileSync(join(cluster.folder, name), 'utf8')
-  return { html, report: JSON.parse(/id="report">(.*?)<\/script>/s.exec(html)?.[1] ?? '') }
+  return {
+    html,
+    report: JSON.parse(/id="report">(.*?)<\/script>/s.exec(html)?.[1] ?? '') as ClusterReport,
+  }
 }
 
 beforeAll(async () => {

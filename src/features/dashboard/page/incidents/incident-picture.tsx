@@ -74,7 +74,9 @@ export function IncidentPicture(props: IncidentPictureProps) {
         {lanes.map(({ nodes, isMixed }, i) => (
           <p key={i} title={formatNameList(nodes)}>
             {nodes.length > 1
-              ? (isMixed ? `any of ${nodes.length}` : `${nodes.length} nodes`)
+              ? isMixed
+                ? `any of ${nodes.length}`
+                : `${nodes.length} nodes`
               : (nodes[0] ?? <em>ring</em>)}
           </p>
         ))}
