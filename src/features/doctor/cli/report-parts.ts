@@ -55,7 +55,7 @@ const ERROR_CODE = /^E[A-Z]+$/
  */
 function toPublicFinding(finding: ReceivedFinding): ReceivedFinding {
   const { code, node, evidence = {} } = finding
-  const { error } = evidence
+  const error = 'error' in evidence ? evidence.error : undefined
   const mayQuote =
     typeof error === 'string'
       ? !ERROR_CODE.test(error)
@@ -83,7 +83,9 @@ export function toMembers(nodes: readonly NodeResponse[]): ReportedMember[] {
 const RING_STEPS = 5000
 
 export function toRing(ring: ValidatedResponse<'GET /v1/ring'>['data']): ReportedRing {
-  const owners = ring.nodes.filter(({ tokens, state }) => tokens.length > 0 && state !== 'left')
+  const owners = ring.nodes.filter(
+    ({ state }) => state !== 'left' && (ring.epoch === null || state !== 'joining'),
+  )
   const ends = owners
     .flatMap(({ tokens }, owner) => tokens.map((token) => ({ turn: tokenToTurn(token), owner })))
     .sort((a, b) => a.turn - b.turn)
