@@ -2,7 +2,7 @@
  * Builds the pages: the dashboard, the runbook that its findings link to, and the doctor's report.
  * Each is one self-contained file with a strict Content Security Policy.
  */
-import { build, type Metafile } from 'esbuild'
+import { build, type Metafile, type PluginBuild } from 'esbuild'
 import Markdown from 'markdown-it'
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
@@ -44,6 +44,7 @@ export async function buildPages(): Promise<{
     metafile: true,
     write: false,
     logLevel: 'warning',
+    plugins: [{ name: 'omit route documentation', setup: omitRouteDocumentation }],
   })
   const readOutput = (name: string) =>
     (outputFiles.find(({ path }) => basename(path) === name)?.text ?? '').trim()
@@ -68,6 +69,18 @@ export async function buildPages(): Promise<{
     ),
     metafile,
   }
+}
+
+/** A route's `summary` or `description`, if it consists of plain string literals. */
+const ROUTE_DOCUMENTATION =
+  /^ {4}(?:summary|description):(?:\s+(?:'[^'\n]*'|"[^"\n]*")(?: \+)?)+,$/gm
+
+/** The dashboard needs the routes' schemas, and shows none of their documentation. */
+function omitRouteDocumentation(bundler: PluginBuild) {
+  bundler.onLoad({ filter: /client[\\/]api[\\/]routes\.ts$/ }, ({ path }) => ({
+    contents: readFileSync(path, 'utf8').replace(ROUTE_DOCUMENTATION, ''),
+    loader: 'ts',
+  }))
 }
 
 /**
