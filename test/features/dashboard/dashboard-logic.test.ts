@@ -7,7 +7,11 @@ import { splitAtCommands } from '../../../src/features/dashboard/page/advice.ts'
 import { describe, expect, test } from '@jest/globals'
 import { text } from 'node:stream/consumers'
 import type { DoctorResponse } from '../../../src/client/api/change-schemas.ts'
-import { findOutages, findUpSince } from '../../../src/features/dashboard/page/panels/outages.ts'
+import {
+  findOutages,
+  findUpSince,
+  selectEarlierOutages,
+} from '../../../src/features/dashboard/page/panels/outages.ts'
 import type { DisplayEvent } from '../../../src/cli/layout/event-text.ts'
 import { EvidenceLog } from '../../../src/gossip/table/evidence.ts'
 import { WallTime } from '../../../src/gossip/table/wall-time.ts'
@@ -593,4 +597,25 @@ test.each([
   ['a node without a store', { liveness: 'up', load: null }, null],
 ] as const)('the request rate of %s', (_, fields, rate) => {
   expect(getRequestRate(fields)).toBe(rate)
+})
+
+test.each([
+  ['dc1=0', true],
+  ['dc1=2', false],
+  ['3', true],
+  ['simple:2', false],
+  ['simple:9', true],
+])('creating a keyspace with %s on two nodes warns: %s', (replication, warns) => {
+  const node = { dc: 'dc1', state: 'normal', tokens: 16 } as const
+  const input = { values: { name: 'shop', replication }, isRiskAccepted: false }
+  expect(createKeyspaceDraft([node, node]).request(input).warning !== undefined).toBe(warns)
+})
+
+test("an agent's own stalls push no other outage out of a node's details", () => {
+  const outages = ['crash', 'stall', 'stall', 'stall'].map((cause, from) => ({
+    from,
+    to: 9,
+    cause,
+  }))
+  expect(selectEarlierOutages(outages, 2).map(({ from }) => from)).toEqual([3, 0])
 })

@@ -71,6 +71,8 @@ beforeAll(async () => {
   await run('config', 'set', 'app.password', SECRETS.setting, '--wait')
   await run('tag', 'set', `password=${SECRETS.tag}`)
   await callAgent('PUT', '/v1/services/web', { name: 'web', port: 80, heartbeat: 600 })
+  // A service that has never been up gets a minute to start.
+  await callAgent('PUT', '/v1/services/web/health', { state: 'up' })
   await callAgent('PUT', '/v1/services/web/health', { state: 'failing', words: SECRETS.output })
   await until(async () =>
     (await (await callAgent('GET', '/v1/doctor')).text()).includes(SECRETS.output),

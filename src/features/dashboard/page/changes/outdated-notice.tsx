@@ -36,9 +36,7 @@ export function OutdatedNotice({ outdated, entries, stage }: OutdatedNoticeProps
           <li>{changes.length - MAX_CHANGES_SHOWN} earlier changes, and then:</li>
         )}
         {changes.slice(-MAX_CHANGES_SHOWN).map(({ id, phrase, details }) => (
-          <li key={id}>
-            {phrase} {details}
-          </li>
+          <li key={id}>{details === '' ? phrase : `${phrase}, ${details}`}</li>
         ))}
       </ul>
       <p>Read the new preview, and confirm again.</p>

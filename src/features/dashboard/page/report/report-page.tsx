@@ -101,14 +101,15 @@ function WorstIncident({ history }: { readonly history: IncidentList }) {
   if (worst === undefined) return null
   const open = incidents.filter(({ end }) => end === null).length
   const length = formatIncidentLength(worst)
+  const start = formatTimeOfDay(Date.parse(worst.start), Date.parse(until))
   return (
     <p>
       <strong>
         {gaps.length > 0 && 'At least '}
         {formatCount(incidents.length, 'incident')}, {open === 0 ? 'none' : open} still open.
       </strong>{' '}
-      The most serious began at {formatTimeOfDay(Date.parse(worst.start), Date.parse(until))}
-      {length.length > 1 && ` (${length})`}: {worst.text}.
+      {!['ring', 'event'].includes(worst.kind) &&
+        `The most serious began at ${start}${length.length > 1 ? ` (${length})` : ''}: ${worst.text}.`}
     </p>
   )
 }
