@@ -608,7 +608,7 @@ test.each([
 ])('creating a keyspace with %s on two nodes warns: %s', (replication, warns) => {
   const node = { dc: 'dc1', state: 'normal', tokens: 16 } as const
   const input = { values: { name: 'shop', replication }, isRiskAccepted: false }
-  expect(createKeyspaceDraft([node, node]).request(input).warning !== undefined).toBe(warns)
+  expect(drafts.createKeyspaceDraft([node, node]).request(input).warning !== undefined).toBe(warns)
 })
 
 test("an agent's own stalls push no other outage out of a node's details", () => {

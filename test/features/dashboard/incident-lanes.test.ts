@@ -42,7 +42,7 @@ const anyIncident = fc
     end: length === null ? null : toIso(Math.min(MONTH_MS, start + length)),
   }))
 
-test('few lanes show every incident of every node, within the range that was read', () => {
+test('few lanes show every incident of every node, within the range that was read', async () => {
   const property = fc.property(fc.array(anyIncident, { minLength: 1, maxLength: 12 }), (drawn) => {
     const list = createList(drawn)
     const incidents = sortBySeverity(numberIncidents(list))
@@ -65,7 +65,7 @@ test('few lanes show every incident of every node, within the range that was rea
       }
     }
   })
-  fc.assert(property, { seed: 1, numRuns: 40 })
+  await fc.assert(property, { seed: 1, numRuns: 40 })
 })
 
 test('a partition of 300 nodes has one lane for each side', () => {
