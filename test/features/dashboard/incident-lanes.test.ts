@@ -43,29 +43,32 @@ const anyIncident = fc
   }))
 
 test('few lanes show every incident of every node, within the range that was read', async () => {
-  const property = fc.property(fc.array(anyIncident, { minLength: 1, maxLength: 12 }), (drawn) => {
-    const list = createList(drawn)
-    const incidents = sortBySeverity(numberIncidents(list))
-    const [ring, ...lanes] = createLanes(incidents, MAX_LANES)
-    expect(lanes.length).toBeLessThanOrEqual(MAX_LANES)
-    const names = lanes.flatMap(({ nodes }) => nodes)
-    expect(new Set(names).size).toBe(names.length)
-    const whole = fitWindow(incidents, list)
-    for (const incident of incidents) {
-      const isOfRing = ['ring', 'wait'].includes(incident.kind) || incident.nodes.length === 0
-      const own = isOfRing
-        ? [ring]
-        : incident.nodes.map((name) => lanes.find(({ nodes }) => nodes.includes(name)))
-      for (const lane of own)
-        expect(lane?.marks.some((mark) => mark.incident === incident && !mark.isPeer)).toBe(true)
-      for (const { from, to } of [whole, zoomWindow(incident, whole)]) {
-        expect(from).toBeLessThan(incident.from)
-        expect(to).toBeGreaterThanOrEqual(incident.to)
-        expect(to).toBeLessThanOrEqual(MONTH_MS)
+  const property = fc.property(
+    fc.array(anyIncident, { minLength: 1, maxLength: 30, size: 'max' }),
+    (drawn) => {
+      const list = createList(drawn)
+      const incidents = sortBySeverity(numberIncidents(list))
+      const [ring, ...lanes] = createLanes(incidents, MAX_LANES)
+      expect(lanes.length).toBeLessThanOrEqual(MAX_LANES)
+      const names = lanes.flatMap(({ nodes }) => nodes)
+      expect(new Set(names).size).toBe(names.length)
+      const whole = fitWindow(incidents, list)
+      for (const incident of incidents) {
+        const isOfRing = ['ring', 'wait'].includes(incident.kind) || incident.nodes.length === 0
+        const own = isOfRing
+          ? [ring]
+          : incident.nodes.map((name) => lanes.find(({ nodes }) => nodes.includes(name)))
+        for (const lane of own)
+          expect(lane?.marks.some((mark) => mark.incident === incident && !mark.isPeer)).toBe(true)
+        for (const { from, to } of [whole, zoomWindow(incident, whole)]) {
+          expect(from).toBeLessThan(incident.from)
+          expect(to).toBeGreaterThanOrEqual(incident.to)
+          expect(to).toBeLessThanOrEqual(MONTH_MS)
+        }
       }
-    }
-  })
-  await fc.assert(property, { seed: 1, numRuns: 40 })
+    },
+  )
+  await fc.assert(property, { seed: 1, numRuns: 15 })
 })
 
 test('a partition of 300 nodes has one lane for each side', () => {

@@ -32,6 +32,7 @@ export interface ReportedDiagnosis {
   readonly headline: string
   readonly impact: string
   readonly tolerance: string
+  /** That of the headline comes first. */
   readonly problems: readonly ReportedProblem[]
 }
 

@@ -29,12 +29,15 @@ type ReceivedFinding = DoctorResponse['findings'][number]
 export function toDiagnosis(whole: DoctorResponse): ReportedDiagnosis {
   const doctor = { ...whole, findings: whole.findings.map(toPublicFinding) }
   const { cause, impact, isCritical, code } = createHeadline(doctor, { moves: [] })
+  const isInHeadline = ({ causes }: { readonly causes: readonly ReceivedFinding[] }): number =>
+    Number(causes.some((finding) => finding.code === code))
+  const problems = listProblems(doctor.findings).sort((a, b) => isInHeadline(b) - isInHeadline(a))
   return {
     tone: isCritical ? 'bad' : code === '' && doctor.unknown === undefined ? 'ok' : 'warn',
     headline: cause,
     impact,
     tolerance: formatTolerance(doctor),
-    problems: listProblems(doctor.findings).map((problem) => ({
+    problems: problems.map((problem) => ({
       findings: problem.causes.map(({ code, grave, what }) => ({ code, grave, what })),
       impact: problem.impact,
       steps:
