@@ -46,6 +46,16 @@ test('a crash soon after a down that another agent saw is an incident and an ite
   expect(merged.items.filter(({ event }) => event === 'member.down')).toHaveLength(2)
 })
 
+test('nodes are not called a datacenter while that of another member is unknown', () => {
+  const histories = [1, 2].map((n) => {
+    return { ...about(n), dc: 'east', entries: [observe(n, 1000, 'agent.ready', about(n))] }
+  })
+  const tell = (dc: string) =>
+    mergeHistories(histories, { unread: [{ ...about(3), dc }] }).incidents[0]?.text
+  expect(tell('west')).toContain('east')
+  expect(tell('')).not.toContain('east')
+})
+
 test('a node is not called cut off if its history is absent, has a gap then, or ends too early', () => {
   const verdicts = lose([1, 2, 4], 3, 10_000, 30_000)
   expect(summarize(merge(verdicts, [3]))).toEqual([['cut-off', '', 'n3']])

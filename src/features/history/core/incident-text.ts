@@ -99,7 +99,9 @@ export class IncidentWording {
     if (nodes.length > 2 && nodes.length === this.nodes.size) return `all ${nodes.length} agents`
     const isDatacenter =
       dc !== undefined && others.length === 0 && this.datacenters.get(dc)?.length === nodes.length
-    if (!isDatacenter || this.datacenters.size === 1) return formatList(names)
+    // A member that this run has never met has no known datacenter, and may belong to this one.
+    if (!isDatacenter || this.datacenters.size === 1 || this.datacenters.has(''))
+      return formatList(names)
     return `${dc} (${names.length > MAX_NAMES_OF_DATACENTER ? `${names.length} nodes` : names.join(', ')})`
   }
 }
