@@ -43,3 +43,15 @@ test('a node whose clock jumps after a suspend keeps the new time although one p
   receiveClock(3, WALL)
   expect(clocks.time).toBe(WALL + HOUR)
 })
+
+test('a clock that arrives after a pause is listed only if the pause cannot explain its offset', () => {
+  const clocks = createClocks(new Outbox(), WALL)
+  clocks.compensateForPause(3000)
+  for (const [number, wallClock] of [WALL - 3000, WALL + HOUR].entries())
+    clocks.recordSample(
+      createTestIdentity(number + 1),
+      { wallClock, clusterTime: 0 },
+      createTestIdentity(0),
+    )
+  expect(clocks.listOffsets()).toEqual([WALL + HOUR])
+})
