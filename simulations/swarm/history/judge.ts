@@ -49,12 +49,13 @@ export class NightJudge {
   findUntrue(incidents: readonly ToldIncident[]): Falsehood[] {
     const told = new Set<string>()
     return incidents.flatMap((about) => {
-      const code = this.check(about, told)
+      const isExaggerated = this.outlastsFaults(about) || this.inventsLostQuorum(about)
+      const code = this.check(about, told) ?? (isExaggerated ? 'invented' : undefined)
       return code === undefined ? [] : { code, about }
     })
   }
 
-  /** Returns the faults that caused a recorded down, and are in no incident. */
+  /** Returns the faults that caused a recorded down or ended the run of a witness, and are in no incident. */
   findOmitted(incidents: readonly ToldIncident[]): Falsehood[] {
     const { truth, record } = this
     const omitted = record.downs.flatMap(({ by, of, at }) => {
@@ -62,7 +63,15 @@ export class NightJudge {
       const causes = instants.flatMap((time) => truth.listSeparating(by, of, time))
       return causes.some((fault) => incidents.some((it) => this.tells(it, fault))) ? [] : causes
     })
-    return [...new Set(omitted)].map((about) => ({ code: 'omitted', about }))
+    // A power cut causes no verdict.
+    const endedRuns = this.night.faults.filter(
+      (fault) =>
+        isAbsence(fault) &&
+        fault.kind !== 'pause' &&
+        fault.nodes.some((name) => this.isRead([name])) &&
+        !incidents.some((it) => this.tells(it, fault)),
+    )
+    return [...new Set([...omitted, ...endedRuns])].map((about) => ({ code: 'omitted', about }))
   }
 
   rate(fault: NightFault, incidents: readonly ToldIncident[]): FaultOutcome {
@@ -83,7 +92,11 @@ export class NightJudge {
       (it) => isFault(it) && it.start <= getEnd(fault) && it.start >= fault.from - TOLERANCE_MS,
     )
     const isRight =
-      line && more.length === 0 && line.start <= fault.from + detection && this.isExact(line, fault)
+      line &&
+      more.length === 0 &&
+      line.start <= fault.from + detection &&
+      line.end >= fault.to - TOLERANCE_MS &&
+      this.isExact(line, fault)
     return isRight ? 'right' : 'wrong'
   }
 
@@ -154,6 +167,28 @@ export class NightJudge {
       default:
         return start >= 0 && start <= night.end ? undefined : 'invented'
     }
+  }
+
+  /** Whether an outage is told to go on although all of its nodes had long been well. */
+  private outlastsFaults(incident: ToldIncident): boolean {
+    const { truth } = this
+    const end = Math.min(incident.end, this.night.end)
+    const isAffected = (name: string, time: Millis): boolean =>
+      incident.kind === 'down' ? !truth.isRunning(name, time) : truth.countSeparated(name, time) > 0
+    const instants = truth.listInstants(end - LATE_VERDICT_MS, end)
+    return (
+      isFault(incident) &&
+      !instants.some((time) => incident.nodes.some(({ name }) => isAffected(name, time)))
+    )
+  }
+
+  /** With three replicas, a node lacks a quorum only while it is separated from two members. */
+  private inventsLostQuorum({ start, end, nodes, quorums }: ToldIncident): boolean {
+    const { truth } = this
+    const instants = truth.listInstants(start - LATE_VERDICT_MS, end)
+    const couldLack = (name: string): boolean =>
+      instants.some((time) => truth.isRunning(name, time) && truth.countSeparated(name, time) >= 2)
+    return quorums.some((it) => !(it.isOnlyThere ? toNames(nodes) : truth.names).some(couldLack))
   }
 
   /** A step of a clock is noticed only with the next entry. */

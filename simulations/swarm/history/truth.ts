@@ -35,6 +35,12 @@ export class NightTruth {
     })
   }
 
+  /** Counts the nodes with which one cannot exchange messages directly. */
+  countSeparated(name: string, time: Millis): number {
+    return this.names.filter((it) => it !== name && this.listSeparating(name, it, time).length > 0)
+      .length
+  }
+
   /** Whether a node runs, and reaches no majority of those that do. */
   isCutOff(name: string, time: Millis): boolean {
     const running = this.names.filter((each) => this.isRunning(each, time))

@@ -4,6 +4,7 @@ import { NightJudge } from '../../../simulations/swarm/history/judge.ts'
 import type { Night, NightFaultKind } from '../../../simulations/swarm/history/night.ts'
 import { runNight } from '../../../simulations/swarm/history/night-run.ts'
 import { tryNight } from '../../../simulations/swarm/history/trial.ts'
+import type { Incident } from '../../../src/features/history/core/incident.ts'
 import { mergeHistories } from '../../../src/features/history/core/merge.ts'
 import { HistoryRecorder } from '../../../src/features/history/core/recorder.ts'
 import { sample } from '../../harness/soak.ts'
@@ -63,6 +64,25 @@ test('the judge objects if a crash soon after another outage is gone', () => {
   )
   expect(check()).toEqual([])
   expect(check(incidents.filter(({ cause }) => cause !== 'crash'))).toEqual(['omitted'])
+})
+
+test('the judge objects if an outage lasts too long, invents a lost quorum, or a power cut is gone', () => {
+  const { incidents, check } = tell(
+    createNight([
+      ['crash', 'n2', 30, 40],
+      ['power cut', 'n1 n2 n3 n4', 90, 100],
+    ]),
+  )
+  const checkCrash = (change: Partial<Incident>) =>
+    check(incidents.map((it) => (it.cause === 'crash' ? { ...it, ...change } : it)))
+  const quorum = { keyspace: 'shop', level: 'QUORUM', dc: '', isAllKeys: true, isOnlyThere: false }
+  expect(check()).toEqual([])
+  expect([
+    checkCrash({ end: 70_000 }),
+    checkCrash({ end: Infinity }),
+    checkCrash({ quorums: [quorum] }),
+    check(incidents.filter(({ cause }) => cause !== 'unrecorded')),
+  ]).toEqual([['invented'], ['invented'], ['invented'], ['omitted']])
 })
 
 test('a corrected clock invents an outage only if the recorder ignores the clocks of its peers', () => {
