@@ -43,10 +43,13 @@ const CASES = [
   },
   {
     name: 'an instance joins, and one under another home is refused',
+    // The last release cannot join a ring that this build has bootstrapped, at a higher feature level.
     steps: `
+      if (first !== old) await storeRing({ expect: 1 }, { env: old })
       const ring = await start({ expect: 1 }, { env: first }).get('ring')
       const hidden = await start({ expect: 1 }, { env: second, cwd: 'theirs', home: 'other' }).get('start')
       const joiner = start({ expect: 1 }, { env: second })
+      if ((await joiner.get('start')) !== 'started') return joiner.seen
       await joiner.get('size2')
       await joiner.stop()
       return [hidden, joiner.seen.ring === ring, await start({ expect: 1 }, { env: second }).get('start')]`,
@@ -76,8 +79,9 @@ testIfIsolated.each(
   '$order: $name',
   async ({ order, steps, expected }) => {
     const old = { LIBRARY: join(dirname(buildCommit(LAST_RELEASE)), 'index.js') }
-    const builds = JSON.stringify(order === 'upgrade' ? [old, {}] : [{}, old])
-    expect(await runSteps(`const [first, second] = ${builds}; ${steps}`)).toEqual(expected)
+    const builds = order === 'upgrade' ? '[old, {}]' : '[{}, old]'
+    const start = `const old = ${JSON.stringify(old)}, [first, second] = ${builds}`
+    expect(await runSteps(`${start}; ${steps}`)).toEqual(expected)
   },
   300_000,
 )
