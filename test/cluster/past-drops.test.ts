@@ -4,7 +4,11 @@ import { assertDefined } from '../../src/base/assert.ts'
 import { Random } from '../../src/base/random.ts'
 import { MAX_NAMED_DROPS, rememberDrop } from '../../src/cluster/plan/past-drops.ts'
 import { BASE_FEATURE_LEVEL, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.ts'
-import { decodeRecord, encodeRecord } from '../../src/cluster/record/record-codec.ts'
+import {
+  decodeRecord,
+  encodeRecord,
+  type EncodedRecord,
+} from '../../src/cluster/record/record-codec.ts'
 import { ANY_KEYSPACE, majority, type PastDrop } from '../../src/cluster/record/record.ts'
 import { networkTopologyStrategy } from '../../src/ring/replication.ts'
 import { applyChanges, bootstrapRing, withKeyspace } from './fixture.ts'
@@ -36,14 +40,18 @@ test('members that lack any drop also lack a listed one of that name, or of any 
   expect(decodeRecord(bytes)?.record.drops).toEqual(drops)
 })
 
-test('the drops of the previous level are not listed, so the upgrade stands for them', () => {
-  const old = assertDefined(
-    encodeRecord({ ...ring.record, features: BASE_FEATURE_LEVEL }),
-    'a ring',
-  )
-  const dropped = applyChanges(old, [{ kind: 'drop', name: 'shop' }])
-  expect(dropped.record).toMatchObject({ keyspaces: [] })
+test('at the upgrade, one entry stands for the drops that are listed or may be forgotten', () => {
+  const atBase = (horizon: number) =>
+    assertDefined(encodeRecord({ ...ring.record, features: BASE_FEATURE_LEVEL, horizon }), 'a ring')
+  const upgrade = (old: EncodedRecord) =>
+    applyChanges(old, [{ kind: 'upgrade', features: MAX_FEATURE_LEVEL }]).record.drops
+  // Only the second request of the fixture has a timestamp, as an operator's does.
+  const dropped = applyChanges(atBase(1), [
+    { kind: 'configure', name: 'app.a', value: '1' },
+    { kind: 'drop', name: 'shop' },
+  ])
   expect(dropped.record.drops).toBeUndefined()
-  const { record } = applyChanges(dropped, [{ kind: 'upgrade', features: MAX_FEATURE_LEVEL }])
-  expect(record.drops).toEqual([{ name: ANY_KEYSPACE, epoch: record.epoch, quorum: 1 }])
+  expect(upgrade(dropped)).toEqual([{ name: ANY_KEYSPACE, epoch: dropped.record.epoch, quorum: 1 }])
+  expect(upgrade(atBase(1))).toEqual([{ name: ANY_KEYSPACE, epoch: 1, quorum: 1 }])
+  expect(upgrade(atBase(0))).toBeUndefined()
 })

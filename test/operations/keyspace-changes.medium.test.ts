@@ -41,8 +41,8 @@ async function createRing(
       dc: name === 'n3' && 'dc2' in replication ? 'dc2' : 'dc1',
       tieBreaker: name === tieBreaker,
     })
-  const start = (name: string): void => {
-    const agent = cluster.start(name, settings)
+  const start = (name: string, own = settings): void => {
+    const agent = cluster.start(name, own)
     agent.call(() => agent.publish(STORE_KIND_METADATA_KEY, Buffer.from(storeKind)))
   }
   const send = async (request: OperatorRequest, at = 'n1'): Promise<HttpResponse | undefined> => {
@@ -138,26 +138,59 @@ test('a command that is refused after its wait for the drop leaves a warning', a
   expect(findShop()).toBeUndefined()
 })
 
-/** Drops `shop` while n3 is cut off, and then decides requests until only the list of drops names it. */
-async function dropAndForget(replicas: number, featureLevel = MAX_FEATURE_LEVEL) {
-  const ring = await createRing(
-    { dc1: replicas },
-    { ring: configurationOf({ historyEpochs: 1 }).ring, featureLevel },
-  )
-  const { cluster, world, send, getRecord, isolate } = ring
-  isolate('n3')
-  await send({ ...DROP, acceptDataLoss: true })
+const SHORT_HISTORY = { ring: configurationOf({ historyEpochs: 1 }).ring }
+
+/** Decides requests while n3 is cut off, until the record lists none of the earlier decisions. */
+async function forgetDecisions({
+  cluster,
+  world,
+  getRecord,
+}: Awaited<ReturnType<typeof createRing>>) {
   const { sources } = cluster.agent('n1')
-  while (listDropEpochs(getRecord().record, 'shop').length > 0) {
+  const { epoch } = getRecord().record
+  while (getRecord().record.horizon <= epoch) {
     for (let i = 0; i < MAX_REQUESTS_PER_NODE; i++) {
       const change = { kind: 'configure', name: `app.${i}`, value: `${world.now}` } as const
       world.sendCommand(world.host('n1'), { kind: 'intend', change })
     }
     await cluster.waitFor(() => sources.ring().pendingRequests.length === 0)
   }
+  expect(listDropEpochs(getRecord().record, 'shop')).toEqual([])
   await cluster.waitFor(() => cluster.member('n3').liveness === 'down')
+}
+
+/** Drops `shop` while n3 is cut off, and then decides requests until only the list of drops names it. */
+async function dropAndForget(replicas: number, featureLevel = MAX_FEATURE_LEVEL) {
+  const ring = await createRing({ dc1: replicas }, { ...SHORT_HISTORY, featureLevel })
+  ring.isolate('n3')
+  await ring.send({ ...DROP, acceptDataLoss: true })
+  await forgetDecisions(ring)
   return ring
 }
+
+test.each([
+  { drop: 'applied', response: { status: 202 } },
+  { drop: 'missed', response: UNREACHED },
+])(
+  'a member that has missed the upgrade holds up a name only if it may lack a drop: $drop',
+  async ({ drop, response }) => {
+    const previous = { ...SHORT_HISTORY, featureLevel: BASE_FEATURE_LEVEL }
+    const ring = await createRing({ dc1: 1 }, previous)
+    const { cluster, world, send, getRecord, isolate } = ring
+    if (drop === 'applied') await send(DROP)
+    for (const host of world.hosts) {
+      world.crash(host)
+      ring.start(host.name, SHORT_HISTORY)
+      await world.runAsync(10_000)
+    }
+    isolate('n3')
+    if (drop === 'missed') await send({ ...DROP, acceptDataLoss: true })
+    await send({ kind: 'upgrade', features: MAX_FEATURE_LEVEL })
+    await cluster.waitFor(() => getRecord().record.features === MAX_FEATURE_LEVEL)
+    await forgetDecisions(ring)
+    expect(await send(create(3))).toMatchObject(response)
+  },
+)
 
 test('a member that has missed any number of changes holds up only the name that it may serve, until it returns', async () => {
   const { world, send, heal } = await dropAndForget(1)

@@ -34,12 +34,16 @@ export function rememberDrop(
   return append(record, { name, epoch: record.epoch + 1, quorum })
 }
 
-/** Returns the record at a higher feature level. Any keyspace may have been dropped before the list began. */
+/**
+ * Returns the record at a higher feature level. When the list begins, one entry stands for all earlier
+ * drops: the last one among the decisions, or else one that the record may have forgotten.
+ */
 export function withFeatureLevel(record: RingRecord, features: number): RingRecord {
   const raised = { ...record, features }
-  return hasFeature(features, 'pastDrops') && !hasFeature(record.features, 'pastDrops')
-    ? append(raised, { name: ANY_KEYSPACE, epoch: record.epoch + 1, quorum: 1 })
-    : raised
+  if (hasFeature(record.features, 'pastDrops') || !hasFeature(features, 'pastDrops')) return raised
+  const lastDrop = record.settled.findLast(({ effect }) => effect?.kind === 'drop')
+  const epoch = Math.max(record.horizon, lastDrop?.epoch ?? 0)
+  return epoch === 0 ? raised : append(raised, { name: ANY_KEYSPACE, epoch, quorum: 1 })
 }
 
 function append(record: RingRecord, drop: PastDrop): RingRecord {
