@@ -2,15 +2,7 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { execFile, execFileSync } from 'node:child_process'
 import { closeSync, mkdirSync, mkdtempSync, openSync, readdirSync } from 'node:fs'
-import {
-  readFileSync,
-  realpathSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-  utimesSync,
-  writeFileSync,
-} from 'node:fs'
+import { realpathSync, rmSync, statSync, symlinkSync, utimesSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -163,35 +155,26 @@ function countPasses(): () => number {
   return () => calls?.filter(([descriptor]) => descriptor === 0).length ?? NaN
 }
 
-testOnLinux(
-  'writes repeat the pass only for new files, or in a store whose reads may open some',
-  async () => {
-    const file = await LevelFile.open(directory, { reserve: 0 })
-    let now = performance.now()
-    jest.spyOn(performance, 'now').mockImplementation(() => now)
-    const getPasses = countPasses()
-    const makesPass = async (): Promise<boolean> => {
-      const before = getPasses()
-      now += 2000
-      await file.write(0, (commit) => commit([{ key: KEY, value: KEY }]))
-      return getPasses() > before
-    }
-    const writeThrice = async () => [await makesPass(), await makesPass(), await makesPass()]
-    // Another test of this process may have had so many descriptors that writes make no pass at all.
-    const isCheap =
-      Number(/FDSize:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1]) <= 4096
-    try {
-      await writeThrice()
-      expect(await makesPass()).toBe(false)
-      utimesSync(directory, 1, 1)
-      expect(await writeThrice()).toEqual([isCheap, isCheap, false])
-      for (let i = 0; i < 500; i++) writeFileSync(join(directory, `table${i}`), '')
-      expect(await writeThrice()).toEqual([isCheap, isCheap, isCheap])
-    } finally {
-      await file.close()
-    }
-  },
-)
+testOnLinux('a write marks a table that a read has opened in an unchanged directory', async () => {
+  const file = await LevelFile.open(directory, { reserve: 0 })
+  let now = performance.now()
+  jest.spyOn(performance, 'now').mockImplementation(() => now)
+  const write = async (): Promise<void> => {
+    now += 2000
+    await file.write(0, (commit) => commit([{ key: KEY, value: KEY }]))
+  }
+  for (let i = 0; i < 3; i++) await write()
+  // As a read does, once any databases of the process have used LevelDB's 1,000 memory maps.
+  const descriptor = openSync(join(directory, 'CURRENT'), 'r')
+  getLibc()?.fcntl(descriptor, 2, 0)
+  try {
+    await write()
+    expect(listInherited()).toEqual([])
+  } finally {
+    closeSync(descriptor)
+    await file.close()
+  }
+})
 
 testOnLinux('among many descriptors, a spawn repeats the pass only for new files', async () => {
   // The table of descriptors never shrinks.
