@@ -3,7 +3,7 @@
  */
 import { formatCount } from '../base/text/quantity.ts'
 import { compareNatural } from '../base/text/natural-order.ts'
-import { toNounPhrase } from '../base/text/change-labels.ts'
+import { BOOTSTRAP_LABEL, toNounPhrase } from '../base/text/change-labels.ts'
 import type { HostId } from '../gossip/identity.ts'
 import type { GossipView } from '../gossip/view.ts'
 import { formatChangeLabel } from '../cluster/change-request.ts'
@@ -139,7 +139,7 @@ export function listBootstrapWait(
     .map(({ name, hostId }) => ({
       name,
       hostId,
-      ...toAwaitedEvent(`the ring's bootstrap${progress}`),
+      ...toAwaitedEvent(BOOTSTRAP_LABEL + progress),
     }))
 }
 

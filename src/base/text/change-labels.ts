@@ -58,3 +58,6 @@ function reword(label: string, form: keyof Wording): string {
   const { kind } = decodeChangeLabel(label)
   return (WORDING_BY_KIND.get(kind)?.[form] ?? kind) + label.slice(kind.length)
 }
+
+/** What the status awaits at an agent that needs a ring. */
+export const BOOTSTRAP_LABEL = "the ring's bootstrap"

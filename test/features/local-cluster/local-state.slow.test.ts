@@ -18,6 +18,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { BOOTSTRAP_LABEL } from '../../../src/base/text/change-labels.ts'
 import { withFileLock } from '../../../src/features/common/cli/file-lock.ts'
 import {
   addAgent,
@@ -654,6 +655,25 @@ test('startup continues if a replaced node exits, but fails if any other node ex
       expect(messages).toEqual([expect.stringMatching(/^n2 was removed or replaced/)])
     },
   ))
+
+test('startup does not wait for a bootstrap that nobody has requested', () => {
+  const node = nodeStatus(1)
+  const waitingFor = [{ name: node.name, hostId: node.hostId, for: '', awaited: BOOTSTRAP_LABEL }]
+  const status = { ...clusterStatus([node]), epoch: null, settled: false, grave: 1, waitingFor }
+  let polls = 0
+  return withServer(
+    (_, response) => {
+      polls++
+      sendJson(response, status)
+    },
+    async (api) => {
+      const agents = [{ ...agent(1, spawnFakeAgent()), api }]
+      writeLocalState(dir, stateWith(...agents))
+      await waitForStableCluster(dir, agents, new AbortController().signal, false, () => undefined)
+      expect(polls).toBe(1)
+    },
+  )
+})
 
 test('the wait for a new agent goes on without another that is paused meanwhile', async () => {
   const bystander = agent(2, spawnFakeAgent(dir, 'n2'))

@@ -1,5 +1,6 @@
 /** Waits for a local cluster to converge (every agent sees all others up) and to become stable. */
 import { resolve } from 'node:path'
+import { BOOTSTRAP_LABEL } from '../../../base/text/change-labels.ts'
 import { command, msg } from '../../../base/text/message.ts'
 import { NO_KEY_FLAGS } from '../../../reports/start-flags.ts'
 import type { ClusterStatus } from '../../../reports/status.ts'
@@ -143,10 +144,12 @@ export async function waitForStableCluster(
   let status = await waitForClusterStart(dir, agents, stop, print)
   const convergedAt = performance.now()
   const deadline = convergedAt + (expectBootstrap ? BOOTSTRAP_TIMEOUT_MS : STABILIZE_TIMEOUT_MS)
-  const isPending = ({ settled, epoch, grave = 0 }: ClusterStatus): boolean =>
-    !settled ||
-    (expectBootstrap && epoch === null) ||
-    (grave > 0 && performance.now() < convergedAt + STALE_FINDINGS_MS)
+  const isPending = ({ settled, epoch, waitingFor, grave = 0 }: ClusterStatus): boolean => {
+    if (expectBootstrap && epoch === null) return true
+    // The status lists the bootstrap only once it awaits nothing else.
+    if (waitingFor.some(({ awaited }) => awaited?.startsWith(BOOTSTRAP_LABEL))) return false
+    return !settled || (grave > 0 && performance.now() < convergedAt + STALE_FINDINGS_MS)
+  }
   const first = agents.find((agent) => isRunning(agent, dir))
   while (first !== undefined && status && isPending(status) && performance.now() < deadline) {
     await abortableSleep(POLL_MS, stop)
