@@ -40,10 +40,11 @@ export function toBesidesJson(
 }
 
 export function toItemJson(item: TimelineItem): Listed<'items'> {
-  const { hostId, name, last, observers, isTimeUncertain, own } = item
+  const { hostId, name, first, last, observers, isTimeUncertain, own } = item
+  const occurrence = toOccurrenceJson(item)
   return {
-    ...toOccurrenceJson(item),
-    last: formatIsoTime(last),
+    ...occurrence,
+    last: last === first ? occurrence.time : formatIsoTime(last),
     node: hostId === '' ? null : name,
     hostId: hostId === '' ? null : hostId,
     agents: observers.length,

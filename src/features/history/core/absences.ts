@@ -70,7 +70,6 @@ export function describeAbsence({
   entries,
   losses,
 }: NodeAbsence): ChargedOutage[] {
-  const verdicts = losses.filter((loss) => loss.entries.length > 0)
   const toOutage = (fields: Pick<Incident, 'start'> & Partial<Incident>): ChargedOutage[] => {
     const evidence = [...entries, ...findBestEntry(losses)]
     const incident = createIncident(
@@ -86,6 +85,7 @@ export function describeAbsence({
   if (cause === 'stop' || cause === 'crash') return toOutage({ start: from })
   if (cause === 'unknown' && losses.length === 0)
     return toOutage({ kind: 'event', cause: 'agent.ready', start: end })
+  const verdicts = losses.filter((loss) => loss.entries.length > 0)
   const start = Math.max(
     from,
     Math.min(

@@ -32,10 +32,8 @@ export function addLostQuorums(
   outages: readonly ChargedOutage[],
   records: readonly Observation[],
 ): Incident[] {
-  const losses =
-    records.length === 0
-      ? []
-      : outages.flatMap((outage) => outage.losses.map((loss) => ({ loss, outage })))
+  if (records.length === 0) return outages.map(({ incident }) => incident)
+  const losses = outages.flatMap((outage) => outage.losses.map((loss) => ({ loss, outage })))
   const byObserver = Map.groupBy(
     losses.sort((a, b) => a.loss.downAt - b.loss.downAt),
     ({ loss }) => loss.observer,

@@ -64,7 +64,7 @@ export class IncidentWording {
     const times = count > 1 ? ` ${formatTimes(count)}` : ''
     const can = isOpen ? 'cannot' : 'could not'
     const policy = cause === 'policy' ? ' (a policy asked for it)' : ''
-    const eachOther =
+    const describeBoth = (): string =>
       incident.nodes.length + incident.peers.length === 2
         ? `${this.name([...incident.nodes, ...incident.peers], false)} ${can} reach each other`
         : `${nodes} ${can} reach ${peers}`
@@ -74,9 +74,9 @@ export class IncidentWording {
       case 'cut-off':
         return `${nodes} ${be} cut off${times}`
       case 'unreachable':
-        return (cause === 'mutual' ? eachOther : `${peers} lost contact with ${nodes}`) + times
+        return (cause === 'mutual' ? describeBoth() : `${peers} lost contact with ${nodes}`) + times
       case 'link':
-        return `${eachOther} directly${times}`
+        return `${describeBoth()} directly${times}`
       case 'wait':
         return `the ${detail.replace(/: |$/, (colon) => `${policy} ${isOpen ? 'waits' : 'waited'}${colon}`)}`.replace(
           /: waits for /,
@@ -93,9 +93,10 @@ export class IncidentWording {
 
   /** `n4 and n5`, `west (n4, n5)` or `all 6 agents`. */
   private name(nodes: readonly NamedNode[], mayGroup = true): string {
+    if (nodes.length < 2) return nodes[0]?.name ?? ''
     const names = nodes.map(({ name }) => name).sort(compareNatural)
     const [dc, ...others] = new Set(nodes.map(({ hostId }) => this.nodes.get(hostId)?.dc))
-    if (!mayGroup || nodes.length < 2) return formatList(names)
+    if (!mayGroup) return formatList(names)
     if (nodes.length > 2 && nodes.length === this.nodes.size) return `all ${nodes.length} agents`
     const isDatacenter =
       dc !== undefined && others.length === 0 && this.datacenters.get(dc)?.length === nodes.length
@@ -126,6 +127,7 @@ function describeCause({ cause, nodes, count, millis, start, startsAfter }: Inci
 }
 
 function describeQuorums(quorums: readonly LostQuorum[]): string[] {
+  if (quorums.length === 0) return []
   const getLack = ({ keyspace, level, dc, isAllKeys, isOnlyThere }: LostQuorum): string => {
     const where = isOnlyThere ? ' there' : dc && ` in ${dc}`
     return `had no ${keyspace === null ? 'quorum' : level}${where}${isAllKeys ? '' : ' for some keys'}`

@@ -48,7 +48,11 @@ export function createIncident(
 ): Incident {
   const { nodes = [], peers = [] } = fields
   return {
-    ...{ cause: '', detail: '', millis: 0, count: 1, quorums: [] },
+    cause: '',
+    detail: '',
+    millis: 0,
+    count: 1,
+    quorums: [],
     isTimeUncertain:
       evidence.length > 0 && evidence.every(({ isTimeUncertain }) => isTimeUncertain),
     ...fields,
@@ -59,6 +63,7 @@ export function createIncident(
 
 /** A ring change knows its nodes only by name. */
 export function listDistinctNodes(nodes: readonly NamedNode[]): NamedNode[] {
-  const byId = new Map(nodes.map((node) => [node.hostId || node.name, node]))
-  return [...byId.values()].map(({ hostId, name }) => ({ hostId, name }))
+  const byId = new Map<string, NamedNode>()
+  for (const { hostId, name } of nodes) byId.set(hostId || name, { hostId, name })
+  return [...byId.values()]
 }

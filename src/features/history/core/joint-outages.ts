@@ -75,6 +75,7 @@ export function joinSimultaneous(outages: readonly ChargedOutage[]): ChargedOuta
       ),
     )
     .map((group) => {
+      if (group.length === 1) return group[0]
       const all = group.map(({ incident }) => incident)
       const { incident: first } = group[0]
       const fields = {

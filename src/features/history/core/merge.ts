@@ -51,13 +51,13 @@ export function mergeTestimonies(
   const nodes = new Map(
     [...unread, ...testimonies.map(({ agent }) => agent)].map((node) => [node.hostId, node]),
   )
-  const byAgent = testimonies.map(({ entries }) => entries)
+  const byAgent = testimonies.map(({ others }) => others)
   const select = (...events: string[]): Observation[] =>
     byAgent.flatMap((entries) => entries.filter(({ event }) => events.includes(event)))
 
   const outages = new OutageFinder(testimonies, nodes).find()
   markVerdicts(outages)
-  const items = listItems(byAgent)
+  const items = listItems(testimonies.map(({ entries }) => entries))
   const faults = addLostQuorums(outages, select('quorum.lost', 'ring.frozen'))
   const involvement = new Involvement(faults)
   const incidents = [

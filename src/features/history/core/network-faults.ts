@@ -29,9 +29,9 @@ export function findNetworkFaults(all: readonly Loss[]): NetworkSplit[] {
     const first = takeEarliest(findBipartition(parties) ?? findWorstSide(parties))
     const crosses = ({ observer, subject }: Loss): boolean =>
       first.has(observer.hostId) || first.has(subject.hostId)
-    const end = findEnd(group.filter(crosses))
-    const isIncluded = (loss: Loss): boolean => crosses(loss) && loss.from <= end.to
-    const losses = group.filter(isIncluded)
+    const crossing = group.filter(crosses)
+    const end = findEnd(crossing)
+    const losses = crossing.filter(({ from }) => from <= end.to)
     const involved = losses.length === group.length ? parties : listParties(losses)
     const { one = [], other = [] } = Object.groupBy(
       involved.map(({ node }) => node),
@@ -40,8 +40,9 @@ export function findNetworkFaults(all: readonly Loss[]): NetworkSplit[] {
     const sides = one.length <= other.length ? ([one, other] as const) : ([other, one] as const)
     faults.push({ sides, losses, from: Math.min(end.to, findUsualStart(losses)), ...end })
     const rest = losses.flatMap((loss) => takeRest(loss, end.to))
-    for (const next of groupLosses([...group.filter((loss) => !isIncluded(loss)), ...rest]))
-      groups.push(next)
+    const others =
+      involved === parties ? [] : group.filter((it) => !crosses(it) || it.from > end.to)
+    for (const next of groupLosses([...others, ...rest])) groups.push(next)
   }
   return faults
 }
@@ -56,7 +57,7 @@ export function takeRest(loss: Loss, end: number): Loss[] {
  * may be older, because their other end had a fault of its own.
  */
 export function findUsualStart(losses: readonly Loss[], gap = SAME_FAULT_MS): number {
-  const starts = Float64Array.from(losses, ({ from }) => from).sort()
+  const starts = new Float64Array(losses.map(({ from }) => from)).sort()
   const bursts = splitWhere([...starts], (from, previous) => from - previous > gap)
   const most = findMax(bursts, ({ length }) => length)
   return bursts.findLast(({ length }) => length === most)?.[0] ?? Infinity
@@ -83,7 +84,7 @@ function findEnd(losses: readonly Loss[]): Pick<NetworkSplit, 'to' | 'isEndSeen'
 
 /** Joins, at each node, the losses that are neighbours by their starts or by their ends. */
 function groupLosses(losses: readonly Loss[]): Loss[][] {
-  const parents = Int32Array.from(losses.keys())
+  const parents = new Int32Array(losses.length).map((_, index) => index)
   const findRoot = (index: number): number => {
     let root = index
     while (parents[root] !== root) root = parents[root] = parents[parents[root] ?? 0] ?? 0
@@ -95,12 +96,13 @@ function groupLosses(losses: readonly Loss[]): Loss[][] {
       const previous = at(indexes, i - 1)
       const next = at(indexes, i)
       const isClose = (times[next] ?? 0) - (times[previous] ?? 0) <= SAME_FAULT_MS
-      if (isClose && overlaps(at(losses, previous), at(losses, next)))
+      if (!isClose || findRoot(next) === findRoot(previous)) continue
+      if (overlaps(at(losses, previous), at(losses, next)))
         parents[findRoot(next)] = findRoot(previous)
     }
   }
-  const starts = Float64Array.from(losses, ({ from }) => from)
-  const ends = Float64Array.from(losses, ({ to }) => Math.min(to, Number.MAX_SAFE_INTEGER))
+  const starts = new Float64Array(losses.map(({ from }) => from))
+  const ends = new Float64Array(losses.map(({ to }) => Math.min(to, Number.MAX_SAFE_INTEGER)))
   const byNode = new Map<HostId, number[]>()
   losses.forEach(({ observer, subject }, index) => {
     getOrCompute(byNode, observer.hostId, () => []).push(index)

@@ -34,6 +34,8 @@ export interface Loss extends TimeSpan {
 export interface Testimony {
   readonly agent: StreamedHistory
   readonly entries: readonly Observation[]
+  /** Those that are no verdict on a member. In a large cluster, they are few. */
+  readonly others: readonly Observation[]
   /** In the order of their ends. */
   readonly absences: readonly NodeAbsence[]
   readonly losses: readonly Loss[]
@@ -97,6 +99,7 @@ export function readTestimony(agent: StreamedHistory): Testimony {
   return {
     agent,
     entries,
+    others: entries.filter(({ event }) => !event.startsWith('member.')),
     absences: [...runEnds, ...joinStalls(agent, stalls)].sort((a, b) => a.to - b.to),
     losses: members.losses,
     links: links.losses,

@@ -2,6 +2,7 @@
 import { at } from '../../../base/assert.ts'
 import { getOrCompute } from '../../../base/collections/cache.ts'
 import type { Millis } from '../../../base/machine.ts'
+import type { HostId } from '../../../gossip/identity.ts'
 import type { RecordedEntry } from './entry.ts'
 import type { Observation } from './observation.ts'
 
@@ -16,12 +17,18 @@ export interface TimelineItem extends Omit<RecordedEntry, 'time'> {
   readonly own: TimelineItem[]
 }
 
+/** The entries about one node by their event, and then by their outage or detail. */
+type AlikeEntries = Map<string, Map<object | string, Observation[]>>
+
 /** Agents that record the same event further apart than this have seen different occurrences. */
 const MAX_GAP_MS: Millis = 30_000
 /** Covers the error of the conversion between clocks, and the time until a stalled node refutes. */
 const CLOCK_TOLERANCE_MS: Millis = 2000
 /** A graceful stop may hand over for this long before the others learn of it. */
 const MAX_VERDICT_DELAY_MS: Millis = 120_000
+
+/** How well an entry dates its occurrence. An epoch that an agent applied late does not. */
+const TRUST = { late: 0, wrongClock: 1, rightClock: 2 } as const
 
 const RUN_ENDS = ['member.down', 'agent.stopping', 'agent.ready']
 
@@ -42,40 +49,41 @@ const OWN_EVENTS = new Map<string, { explains: readonly string[]; endedBy?: read
  * @returns the items, oldest first
  */
 export function listItems(byAgent: readonly (readonly Observation[])[]): TimelineItem[] {
-  const bySubject = new Map<object | string, Observation[]>()
+  const byNode = new Map<HostId, AlikeEntries>()
   for (const entries of byAgent)
-    for (const entry of entries)
-      getOrCompute(bySubject, entry.outage ?? entry.hostId, () => []).push(entry)
-  const items = [...bySubject.values()]
-    .flatMap((same) => divide(same, ({ hostId }) => hostId))
-    .flatMap((same) => divide(same, ({ event }) => event))
-    // Agents can differ on the cause of a down, which is the same down all the same.
-    .flatMap((same) => divide(same, ({ event, detail }) => (event === 'member.down' ? '' : detail)))
-    .flatMap((same) => splitOccurrences(same.sort((a, b) => a.time - b.time)))
-    .map(toItem)
-    .sort((a, b) => a.first - b.first)
-  const attached = new Set(
-    [...Map.groupBy(items, ({ hostId }) => hostId).values()].flatMap(attachOwnEvents),
-  )
+    for (const entry of entries) {
+      const { hostId, event, outage, detail } = entry
+      const byEvent = getOrCompute(byNode, hostId, () => new Map())
+      const variants = getOrCompute(byEvent, event, () => new Map())
+      // Agents can differ on the cause of a down, which is the same down all the same.
+      getOrCompute(variants, outage ?? (event === 'member.down' ? '' : detail), () => []).push(
+        entry,
+      )
+    }
+  return [...byNode.values()].flatMap(listNodeItems).sort((a, b) => a.first - b.first)
+}
+
+function listNodeItems(byEvent: AlikeEntries): TimelineItem[] {
+  const items: TimelineItem[] = []
+  for (const variants of byEvent.values())
+    for (const same of variants.values())
+      for (const group of splitOccurrences(same.sort((a, b) => a.time - b.time)))
+        items.push(toItem(group))
+  const attached = new Set(attachOwnEvents(items.sort((a, b) => a.first - b.first)))
   return items.filter((item) => !attached.has(item))
 }
 
-function divide(entries: Observation[], getKey: (entry: Observation) => string): Observation[][] {
-  const first = getKey(at(entries, 0))
-  return entries.every((it) => getKey(it) === first)
-    ? [entries]
-    : [...Map.groupBy(entries, getKey).values()]
-}
-
 /** An agent records an occurrence once. If it appears again, the widest gap in between ends the group. */
-function splitOccurrences(sorted: readonly Observation[]): Observation[][] {
+function splitOccurrences(sorted: Observation[]): Observation[][] {
+  if (sorted.length === 1) return [sorted]
   // The text of a ring change has its epoch, and a member that was down applies it much later.
   const maxGap = at(sorted, 0).event === 'ring.changed' ? Infinity : MAX_GAP_MS
   const gapBefore = (i: number): Millis => at(sorted, i).time - at(sorted, i - 1).time
   const groups: Observation[][] = []
   const lastIndexByAgent = new Map<Observation['agent'], number>()
   let start = 0
-  for (const [i, { agent }] of sorted.entries()) {
+  for (let i = 0; i < sorted.length; i++) {
+    const { agent } = at(sorted, i)
     const previous = lastIndexByAgent.get(agent) ?? -1
     lastIndexByAgent.set(agent, i)
     if (i === start || (previous < start && gapBefore(i) <= maxGap)) continue
@@ -88,27 +96,49 @@ function splitOccurrences(sorted: readonly Observation[]): Observation[][] {
   return [...groups, sorted.slice(start)]
 }
 
-/** The entries whose times can be trusted date the item. */
-function toItem(group: Observation[]): TimelineItem {
-  const timely = group.filter(({ tags }) => tags?.includes('late') !== true)
-  const onRightClocks = timely.filter(({ time, agent }) => time >= (agent.uncertainUntil ?? 0))
-  const timed = [onRightClocks, timely].find(({ length }) => length > 0) ?? group
-  const { event, hostId, name, time, mentions } = at(timed, 0)
-  const [usual = []] = divide(group, ({ detail }) => detail).sort((a, b) => b.length - a.length)
+/** The entries whose times can be trusted most date the item. */
+function toItem(group: readonly Observation[]): TimelineItem {
+  let first = at(group, 0)
+  let last = first
+  let best = rateTime(first)
+  let isTimeUncertain = true
+  let millis = -Infinity
+  const observers: string[] = []
+  for (const entry of group) {
+    const trust = rateTime(entry)
+    if (trust > best) [first, best, isTimeUncertain] = [entry, trust, true]
+    if (trust === best) {
+      last = entry
+      isTimeUncertain &&= entry.isTimeUncertain
+    }
+    millis = Math.max(millis, entry.millis)
+    observers.push(entry.agent.name)
+  }
+  const { event, hostId, name, detail, mentions } = first
   return {
-    event: timely.length === 0 ? 'ring.caught-up' : event,
+    event: best === TRUST.late ? 'ring.caught-up' : event,
     hostId,
     name,
-    detail: at(usual, 0).detail,
-    millis: group.reduce((most, { millis }) => Math.max(most, millis), -Infinity),
+    detail: group.every((it) => it.detail === detail) ? detail : findUsualDetail(group),
+    millis,
     mentions,
     tags: event === 'ring.changed' ? [...new Set(group.flatMap(({ tags = [] }) => tags))] : [],
-    first: time,
-    last: at(timed, timed.length - 1).time,
-    observers: group.map(({ agent }) => agent.name),
-    isTimeUncertain: timed.every(({ isTimeUncertain }) => isTimeUncertain),
+    first: first.time,
+    last: last.time,
+    observers,
+    isTimeUncertain,
     own: [],
   }
+}
+
+function rateTime({ tags, time, agent }: Observation): number {
+  if (tags?.includes('late') === true) return TRUST.late
+  return time < (agent.uncertainUntil ?? 0) ? TRUST.wrongClock : TRUST.rightClock
+}
+
+function findUsualDetail(group: readonly Observation[]): string {
+  const byDetail = [...Map.groupBy(group, ({ detail }) => detail)]
+  return byDetail.reduce((most, it) => (it[1].length > most[1].length ? it : most))[0]
 }
 
 /**
@@ -119,6 +149,7 @@ function toItem(group: Observation[]): TimelineItem {
 function attachOwnEvents(items: readonly TimelineItem[]): TimelineItem[] {
   return items.filter((own, index) => {
     const candidates = listExplainable(items, index)
+    if (candidates.length === 0) return false
     const getDistance = ({ first }: TimelineItem): Millis => Math.abs(first - own.first)
     // Some agents may only have suspected a stalled node, while others marked it down.
     const verdict =
