@@ -78,6 +78,15 @@ test('each of several quick restarts stands beside its own verdict', () => {
   )
 })
 
+test('an up belongs to the start that it shows, also if its observer has a slower clock', () => {
+  const { items } = merge([
+    observe(3, 1000, 'agent.ready'),
+    observe(3, 62_000, 'agent.ready'),
+    observe(1, 61_995, 'member.up'),
+  ])
+  expect(items).toMatchObject([{ first: 1000 }, { event: 'member.up', own: [{ first: 62_000 }] }])
+})
+
 test('a start or a stop explains no verdict on a later or an earlier outage', () => {
   expect(
     summarize([

@@ -69,7 +69,7 @@ function listNodeItems(byEvent: AlikeEntries): TimelineItem[] {
     for (const same of variants.values())
       for (const group of splitOccurrences(same.sort((a, b) => a.time - b.time)))
         items.push(toItem(group))
-  const attached = new Set(attachOwnEvents(items.sort((a, b) => a.first - b.first)))
+  const attached = attachOwnEvents(items.sort((a, b) => a.first - b.first))
   return items.filter((item) => !attached.has(item))
 }
 
@@ -142,25 +142,31 @@ function findUsualDetail(group: readonly Observation[]): string {
 }
 
 /**
- * Puts a node's events about itself beside the verdicts that they explain.
+ * Puts a node's events about itself beside the verdicts that they explain. The latest chooses
+ * first, because an earlier start would otherwise take the up that shows a later one.
  * @param items those about one node, oldest first
  * @returns the events that were attached
  */
-function attachOwnEvents(items: readonly TimelineItem[]): TimelineItem[] {
-  return items.filter((own, index) => {
-    const candidates = listExplainable(items, index)
-    if (candidates.length === 0) return false
-    const getDistance = ({ first }: TimelineItem): Millis => Math.abs(first - own.first)
-    // Some agents may only have suspected a stalled node, while others marked it down.
-    const verdict =
-      own.event === 'node.stalled'
-        ? (candidates.find(({ event }) => event === 'member.down') ?? candidates[0])
-        : candidates
-            .filter((each) => each.own.every(({ event }) => event !== own.event))
-            .sort((a, b) => getDistance(a) - getDistance(b))[0]
-    verdict?.own.push(own)
-    return verdict !== undefined
-  })
+function attachOwnEvents(items: readonly TimelineItem[]): Set<TimelineItem> {
+  const attached = new Set<TimelineItem>()
+  for (let index = items.length - 1; index >= 0; index--) {
+    const own = at(items, index)
+    const verdict = chooseVerdict(own, listExplainable(items, index))
+    if (verdict === undefined) continue
+    verdict.own.unshift(own)
+    attached.add(own)
+  }
+  return attached
+}
+
+function chooseVerdict(own: TimelineItem, candidates: TimelineItem[]): TimelineItem | undefined {
+  // Some agents may only have suspected a stalled node, while others marked it down.
+  if (own.event === 'node.stalled')
+    return candidates.find(({ event }) => event === 'member.down') ?? candidates[0]
+  const getDistance = ({ first }: TimelineItem): Millis => Math.abs(first - own.first)
+  return candidates
+    .filter((each) => each.own.every(({ event }) => event !== own.event))
+    .sort((a, b) => getDistance(a) - getDistance(b))[0]
 }
 
 /** Returns the verdicts that the item at an index can explain, oldest first. */
