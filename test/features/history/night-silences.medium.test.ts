@@ -29,6 +29,7 @@ test('each pause and each failure of the network is one silence, of about its le
       end,
       clocks: [],
       changes: [],
+      noise: [],
       join: undefined,
     })
     const items = mergeHistories(histories).items.map(toItemJson)
