@@ -106,7 +106,11 @@ function toItem(group: readonly Observation[]): TimelineItem {
   const observers: string[] = []
   for (const entry of group) {
     const trust = rateTime(entry)
-    if (trust > best) [first, best, isTimeUncertain] = [entry, trust, true]
+    if (trust > best) {
+      best = trust
+      first = entry
+      isTimeUncertain = true
+    }
     if (trust === best) {
       last = entry
       isTimeUncertain &&= entry.isTimeUncertain
