@@ -1,6 +1,6 @@
 /** Tests `murmur history` and `murmur convergence` with real agents. */
 import { afterEach, expect, test } from '@jest/globals'
-import { mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
 import type { AgentCore } from '../../../src/agent/agent-interface.ts'
@@ -185,7 +185,7 @@ test('explain adds a stall at once, but no outage that its evidence shows', asyn
 test('an answer says that a file was not read, and the next one reads it again', async () => {
   const n1 = await start('n1')
   await until(async () => (await readHistory(n1)).items.length > 0)
-  await until(() => readdirSync(join(base, 'n1')).includes('history'))
+  await until(() => existsSync(join(base, 'n1', 'history', 'runs')))
   const askBoth = async () => {
     const { out } = await murmur(n1, 'explain', 'n1', '--json')
     const { historyGaps } = v.parse(responseSchemas.explanation, JSON.parse(out))
