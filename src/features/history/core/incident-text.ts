@@ -74,6 +74,8 @@ export class IncidentWording {
       case 'cut-off':
         return `${nodes} ${be} cut off${times}`
       case 'unreachable':
+        if (hasNodeOnBothSides(incident))
+          return `${nodes} ${be} unreachable from some other nodes${times}`
         return (cause === 'mutual' ? describeBoth() : `${peers} lost contact with ${nodes}`) + times
       case 'link':
         return `${describeBoth()} directly${times}`
@@ -105,6 +107,12 @@ export class IncidentWording {
       return formatList(names)
     return `${dc} (${names.length > MAX_NAMES_OF_DATACENTER ? `${names.length} nodes` : names.join(', ')})`
   }
+}
+
+/** Nodes that became unreachable together may also have lost each other. */
+function hasNodeOnBothSides({ nodes, peers }: Incident): boolean {
+  const lost = new Set(nodes.map(({ hostId }) => hostId))
+  return peers.some(({ hostId }) => lost.has(hostId))
 }
 
 function describeCause({ cause, nodes, count, millis, start, startsAfter }: Incident): string {
