@@ -23,19 +23,24 @@ import type {
 import { listProblems } from '../../common/cli/findings-layout.ts'
 import { createHeadline, formatTolerance } from '../../common/cli/headline.ts'
 import { sortBySeverity, type IncidentList } from '../../common/cli/incident-list.ts'
+import { summarizeImpact } from '../../common/core/diagnosis/impact.ts'
 
 type ReceivedFinding = DoctorResponse['findings'][number]
 
 export function toDiagnosis(whole: DoctorResponse): ReportedDiagnosis {
   const doctor = { ...whole, findings: whole.findings.map(toPublicFinding) }
-  const { cause, impact, isCritical, code } = createHeadline(doctor, { moves: [] })
+  const { cause, isCritical, code } = createHeadline(doctor, { moves: [] })
   const isInHeadline = ({ causes }: { readonly causes: readonly ReceivedFinding[] }): number =>
     Number(causes.some((finding) => finding.code === code))
   const problems = listProblems(doctor.findings).sort((a, b) => isInHeadline(b) - isInHeadline(a))
+  // The impact of a lesser problem makes no sense without its cause, which the summary omits.
+  const summarized = doctor.findings.filter(
+    (each) => each.grave || each.code === code || each.code.startsWith('ranges.'),
+  )
   return {
     tone: isCritical ? 'bad' : code === '' && doctor.unknown === undefined ? 'ok' : 'warn',
     headline: cause,
-    impact,
+    impact: summarizeImpact(summarized),
     tolerance: formatTolerance(doctor),
     problems: problems.map((problem) => ({
       findings: problem.causes.map(({ code, grave, what }) => ({ code, grave, what })),
@@ -54,7 +59,7 @@ const ERROR_CODE = /^E[A-Z]+$/
 
 /**
  * The message of an error may quote a row, or a line of a file with keys. A finding that was gossiped
- * without its evidence may hold such a message too.
+ * without its evidence may hold such a message too, and so may the reason for blocked streaming.
  */
 function toPublicFinding(finding: ReceivedFinding): ReceivedFinding {
   const { code, node, evidence = {} } = finding
@@ -62,7 +67,7 @@ function toPublicFinding(finding: ReceivedFinding): ReceivedFinding {
   const mayQuote =
     typeof error === 'string'
       ? !ERROR_CODE.test(error)
-      : node !== undefined && Object.keys(evidence).length === 0
+      : code === 'copy.waits' || (node !== undefined && Object.keys(evidence).length === 0)
   if (!mayQuote) return { ...finding, ...withholdFinding(finding) }
   const subject = node === undefined ? '' : `${node}: `
   return { ...finding, what: `${subject}${FINDINGS[code] ?? code} (details withheld)` }
