@@ -13,14 +13,22 @@ const FLAGS = ['--allow-fs-read=*', '--allow-fs-write=*', '--allow-net', '--allo
 const PROGRAM = `
   import { runAgent } from ${JSON.stringify(resolve('dist/index.js'))}
   try {
-    const common = { bind: '127.0.0.1:0', api: 'off', dataDir: 'data', expect: 1 }
-    const agent = await runAgent({ ...common, ...JSON.parse(process.argv[1]) })
+    const agent = await runAgent(JSON.parse(process.argv[1]))
     await (await agent.lock('job')).release()
     await agent.stop()
     console.log('{}')
   } catch ({ code, next }) {
     console.log(JSON.stringify({ code, next }))
   }`
+
+async function run(settings: object, flags: readonly string[]) {
+  await ensureBuilt()
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'murmur-permission-'))
+  const program = ['--input-type=module', '-e', PROGRAM, JSON.stringify(settings)]
+  const args = ['--permission', ...FLAGS, ...flags, ...program]
+  const options = { cwd: folder.path, env: { HOME: folder.path }, timeout: TEST_TIMEOUT_MS }
+  return await promisify(execFile)(process.execPath, args, options)
+}
 
 const failsWith = (code: string) => ({ code, next: expect.stringContaining('--permission') })
 
@@ -31,19 +39,14 @@ test.each([
 ])(
   'an agent with $settings and $flags runs, or names the cause',
   async ({ settings, flags, result }) => {
-    await ensureBuilt()
-    using folder = mkdtempDisposableSync(join(tmpdir(), 'murmur-permission-'))
-    const args = [
-      '--permission',
-      ...FLAGS,
-      ...flags,
-      '--input-type=module',
-      '-e',
-      PROGRAM,
-      JSON.stringify(settings),
-    ]
-    const options = { cwd: folder.path, env: { HOME: folder.path }, timeout: TEST_TIMEOUT_MS }
-    const { stdout } = await promisify(execFile)(process.execPath, args, options)
+    const common = { bind: '127.0.0.1:0', api: 'off', dataDir: 'data', expect: 1 }
+    const { stdout } = await run({ ...common, ...settings }, flags)
     expect(JSON.parse(stdout)).toEqual(result)
   },
 )
+
+test('an agent with the default addresses runs, and its warning names the cause', async () => {
+  const { stdout, stderr } = await run({ cluster: `permission-${process.pid}` }, ['--allow-addons'])
+  expect(JSON.parse(stdout)).toEqual({})
+  expect(stderr).toContain('--permission')
+})

@@ -6,7 +6,7 @@
  * otherwise in the user's directory.
  */
 import { readdirSync, readFileSync, realpathSync } from 'node:fs'
-import { mkdir, rm } from 'node:fs/promises'
+import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { splitAddress } from '../../base/address.ts'
@@ -16,7 +16,7 @@ import type { Configuration } from '../configuration/configuration.ts'
 import { readProcStat } from '../system/proc-stat.ts'
 import type { Scope } from '../system/scope.ts'
 import { replaceFile } from './atomic-file.ts'
-import { PRIVATE_DIRECTORY_MODE } from './private-files.ts'
+import { PRIVATE_DIRECTORY_MODE, PRIVATE_FILE_MODE } from './private-files.ts'
 import { listUserDirectories, openUserDirectory } from './user-directory.ts'
 
 export const API_FILE = 'api.json'
@@ -42,6 +42,11 @@ export interface RunningApi extends v.InferOutput<typeof ApiFileSchema> {
   readonly dataDir?: string
 }
 
+/** The file means nothing after a reboot, and Node's `--permission` disables `fsync`. */
+function writeUnsynced(path: string, content: string | Uint8Array): Promise<void> {
+  return writeFile(path, content, { mode: PRIVATE_FILE_MODE })
+}
+
 /** A data directory deletes its file when it is closed, and `scope` deletes any other. */
 export async function writeApiFile(
   { dataDir, ephemeral, cluster }: Configuration,
@@ -54,14 +59,14 @@ export async function writeApiFile(
   const startTime = readProcStat(pid)[START_TIME_FIELD]
   const content = `${JSON.stringify({ address, cluster, directory, pid, startTime })}\n`
   if (!ephemeral && dirname(resolve(dataDir)) === directory && isUsualName(basename(dataDir)))
-    return replaceFile(join(dataDir, API_FILE), content)
+    return replaceFile(join(dataDir, API_FILE), content, { write: writeUnsynced })
   const home = await openUserDirectory()
   if (home === undefined) return
   const path = join(home, USER_FOLDER, `${splitAddress(address)?.port}.json`)
   scope.defer(() => rm(path, { force: true }).catch(() => undefined))
   // An agent needs no usable home.
   await mkdir(dirname(path), { recursive: true, mode: PRIVATE_DIRECTORY_MODE })
-    .then(() => replaceFile(path, content))
+    .then(() => replaceFile(path, content, { write: writeUnsynced }))
     .catch(() => undefined)
 }
 
