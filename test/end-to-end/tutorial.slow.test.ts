@@ -23,7 +23,7 @@ const DEFAULT_BASE_PORT = 7946
 /** The gossip and API ports of six local agents, as offsets from the base port. */
 const PORT_OFFSETS = [0, 1, 2, 3, 4, 5, 34, 35, 36, 37, 38, 39]
 /** Queries whose output depends on gossip. They are repeated until they match. */
-const EVENTUAL = /^murmur (status|doctor|moves)\b/
+const EVENTUAL = /^murmur (status|doctor|moves|history)\b/
 const RETRY_INTERVAL_MS = 1000
 const RETRY_TIMEOUT_MS = REWRITE ? 15_000 : TEST_TIMEOUT_MS
 /** A command with its prompt, and the lines up to the next command or the end of the block. */
@@ -38,6 +38,7 @@ const VOLATILE = new RegExp(
     /\b[1-6]{4,}\b/, // The nodes' marks in the drawing of the ring
     /^\S+(?= +UN)|(?<=UN +)n\d(?= +dc1)/, // A replica of a key
     /(?<=(?:Proposed|computed|Accepted) by +)n\d(?:, n\d)*|[3-6](?= of \d voters)/,
+    /^.+(?=n3 was down)|(?<=n3 was down: it stalled).+/, // When and for how long
     /\d+ token moves?, imbalance 1\.[1-3]\d+ to 1\.0\d+/,
   ]
     .map(({ source }) => source)
