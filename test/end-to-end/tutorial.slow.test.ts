@@ -39,6 +39,7 @@ const VOLATILE = new RegExp(
     /^\S+(?= +UN)|(?<=UN +)n\d(?= +dc1)/, // A replica of a key
     /(?<=(?:Proposed|computed|Accepted) by +)n\d(?:, n\d)*|[3-6](?= of \d voters)/,
     /^.+(?=n3 was down)|(?<=n3 was down: it stalled).+/, // When and for how long
+    /(?<=n3 was down)[^:]*(?=: it stalled)/, // How often, because a busy host stalls it too
     /\d+ token moves?, imbalance 1\.[1-3]\d+ to 1\.0\d+/,
   ]
     .map(({ source }) => source)
