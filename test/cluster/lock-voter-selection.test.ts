@@ -53,7 +53,7 @@ test('a ring that was stored at feature level 1 selects lock voters with empty s
   const raised = applyChanges(storeAtLevel(bootstrapRing('n1', 'n2', 'n3'), 1), [])
   expect(getLockVoters(raised)).toMatchObject({ since: 2, began: 2, before: [], resets: 0 })
   expect(readReasons(raised.record)).toMatchObject([
-    { reason: { code: 'level.raised', from: 1, to: 15 } },
+    { reason: { code: 'level.raised', from: 1, to: 16 } },
     { reason: { code: 'lock-voters.chosen', voters: ['n1', 'n2', 'n3'] } },
   ])
 })
