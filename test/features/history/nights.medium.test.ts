@@ -42,6 +42,10 @@ test('no incident of a drawn night is invented, blames a healthy node or is abse
   expect(wrong.length).toBeLessThan(right.length / 10)
 })
 
+test('a short stall just before a short isolation is not blamed for its down', () => {
+  expect(tryNight(199).falsehoods).toEqual([])
+})
+
 test('a host that lost its network lacks its quorum, and the judge objects if its peers are called down', () => {
   const { incidents, check } = tell(createNight([['isolation', 'n4', 30, 100]]))
   const quorums = [{ keyspace: 'shop', level: 'QUORUM', isAllKeys: true, isOnlyThere: true }]

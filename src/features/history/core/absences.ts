@@ -29,9 +29,11 @@ export interface ChargedOutage {
 export function explain(loss: Loss, absences: readonly NodeAbsence[]): Loss[] {
   const isRest = loss.entries.length === 0
   const earliestEnd = isRest ? loss.downAt : loss.downAt - TOLERANCE_MS
+  // A node that runs refutes, so a stall causes a down only if it outlasts the suspicion.
+  const suspicion = loss.downAt - loss.from
+  const shortestStall = Math.min(LONG_STALL_MS, Math.max(suspicion, (loss.to - loss.from) / 2))
   const fits = ({ cause, from, to }: NodeAbsence): boolean => {
-    if (cause === 'stall')
-      return to - from >= Math.min(LONG_STALL_MS, (loss.to - loss.from) / 2) && from <= loss.downAt
+    if (cause === 'stall') return to - from >= shortestStall && from <= loss.downAt
     // Of a run whose end is not known, a silence is the end only if it lasts until the next start.
     const isKnown = cause === 'stop' || cause === 'crash'
     const isLasting = loss.to >= to - TOLERANCE_MS || (loss.cause === 'crash' && !loss.isEndSeen)
