@@ -22,7 +22,7 @@ function simulateRumor(options: RumorOptions, dead: number) {
   for (const host of kernel.hosts.slice(NODES - dead)) kernel.crash(host)
   const audience = kernel.live.map(({ name }) => name)
   const tracker = new PropagationTracker('fact', 'n1', 0, audience)
-  kernel.onEvent = ({ by, at }) => void tracker.recordReceipt(by, at, kernel.sender?.name)
+  kernel.onEvent = ({ by, at }) => tracker.recordReceipt(by, at, kernel.sender?.name)
   startRumor(kernel)
   // Stop in the middle of a round, when its messages have arrived and the next has not begun.
   kernel.run(ROUND_MS / 2)

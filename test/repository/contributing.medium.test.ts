@@ -10,7 +10,7 @@ import { collectImports } from './import-layers.ts'
 
 const page = readFileSync('CONTRIBUTING.md', 'utf8')
 const imports = collectImports('.').filter(
-  ({ from, kind }) => kind === 'file' && !from.startsWith('examples/'),
+  ({ from, kind }) => kind === 'file' && !/^(examples|bench)[/]/.test(from),
 )
 
 const isWithin = (path: string, folder: string): boolean => `${path}/`.startsWith(`${folder}/`)

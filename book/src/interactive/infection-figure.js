@@ -3283,7 +3283,7 @@
     for (const host of kernel.hosts.slice(NODES - dead)) kernel.crash(host);
     const audience = kernel.live.map(({ name }) => name);
     const tracker = new PropagationTracker("fact", "n1", 0, audience);
-    kernel.onEvent = ({ by, at: at2 }) => void tracker.recordReceipt(by, at2, kernel.sender?.name);
+    kernel.onEvent = ({ by, at: at2 }) => tracker.recordReceipt(by, at2, kernel.sender?.name);
     startRumor(kernel);
     kernel.run(ROUND_MS / 2);
     kernel.until(() => tracker.isComplete, MAX_ROUNDS * ROUND_MS, ROUND_MS);
