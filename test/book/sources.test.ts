@@ -21,6 +21,8 @@ test.each([
   ["/* a\n b */\nimport { type Ring } from './ring.js'", 3],
   ["import type { Ring } from './ring'", 1],
   ["const { Ring } = await import('./ring.js')", 1],
+  ["import { Ring } from\n  './ring.js'", 2],
+  ["const glob = 'a /*'\nimport './ring.js'\n/* b */", 2],
 ])('%j is refused, with its line and the right path', (source, line) => {
   const found = findIn(source)
   expect(found).toHaveLength(1)
@@ -35,8 +37,20 @@ test.each([
   "import * as v from 'valibot'",
   "import { help } from './helper.js'",
   "const bytes = Buffer.from('./log')",
+  `const text = "copied from './data'"`,
+  "run();// import './ring.js'",
+  "let ring: import('./ring.js').Ring",
 ])('%j is accepted', (source) => {
   expect(findIn(source)).toEqual([])
+})
+
+test.each([
+  ['./util/', './util/index.ts'],
+  ['./gone.json', './gone.json'],
+])('the remedy for %s names no impossible file', (path, named) => {
+  const [found] = findIn(`import '${path}'`)
+  expect(found).toContain(`'${named}'`)
+  expect(found).not.toContain(`${path}.ts`)
 })
 
 test.each(['skeleton', 'solution', 'start'])(
