@@ -325,19 +325,20 @@
   }
 
   // simulations/protocols/custom/error-location.ts
-  var import_meta = {};
-  var [, ROOT, BUILT] = /^file:\/\/(.*)\/(?:(dist)\/|simulations\/protocols\/)/.exec(
-    import_meta.url.replace("/dist/simulations/", "/dist/")
-  ) ?? [];
-  var OWN_FOLDERS = (BUILT ? ["dist"] : ["src", "simulations"]).map((name) => `${ROOT}/${name}/`);
+  var PACKAGE_FOLDER = /(\/.*?)\/(?:(dist)\/(?!.*\/dist\/)|simulations\/protocols\/custom\/)/;
   function findUserFrame(thrown) {
-    const frames = thrown instanceof Error ? thrown.stack?.match(/(?<=^ {4})at .*:\d+:\d+\)?$/gm) : [];
-    return frames?.find(
-      (frame) => !/[ (]node:/.test(frame) && !OWN_FOLDERS.some((folder) => frame.includes(folder))
+    const [, root, built] = PACKAGE_FOLDER.exec(listFrames(new Error())[0] ?? "") ?? [];
+    const ownFolders = (built ? ["dist"] : ["src", "simulations"]).map((name) => `${root}/${name}/`);
+    return listFrames(thrown).find(
+      (frame) => !/[ (]node:/.test(frame) && !ownFolders.some((folder) => frame.includes(folder))
     );
   }
   function formatErrorLocation(thrown) {
     return `${String(thrown)} ${findUserFrame(thrown) ?? ""}`.trim();
+  }
+  function listFrames(thrown) {
+    const stack = thrown instanceof Error ? thrown.stack ?? "" : "";
+    return stack.match(/(?<=^ {4})at .*:\d+:\d+\)?$/gm) ?? [];
   }
 
   // simulations/protocols/custom/custom-node.ts
