@@ -30,13 +30,13 @@ test('every source file that decodes bytes is covered by a fuzzed decoder', () =
   const decodingFiles = files
     .filter((file) => file.endsWith('.ts'))
     .filter((file) =>
-      /new Reader\(|\b(parse|beginning)\b[^}]*\} from '[^']*base\/codec/.test(
+      /new Reader\(|\b(parse|beginning)\b[^}]*\} from '[^']*base\/wire\/codec/.test(
         readFileSync(`src/${file}`, 'utf8'),
       ),
     )
   // Exempt: endpoints.ts parses only locally encoded addresses, and codec.ts is the shared codec
   // library.
-  const exempt = ['agent/net/endpoints.ts', 'base/codec.ts']
+  const exempt = ['agent/net/endpoints.ts', 'base/wire/codec.ts']
   const covered = new Set([...exempt, ...decoders.flatMap(({ files }) => files)])
   expect(decodingFiles.filter((file) => !covered.has(file))).toEqual([])
 })
