@@ -31,8 +31,12 @@ import { requestSchemas } from './request-schemas.ts'
 const digits = v.pipe(v.string(), v.digits())
 const text = (description: string) => described(v.optional(v.string()), description)
 const number = (description: string) => described(v.optional(digits), description)
+/** The format gives generated clients a parameter of their date type. The handler also takes an age. */
 const instant = (description: string) =>
-  text(`${description} An instant in ISO 8601 with a zone, or an age such as \`90m\`.`)
+  described(
+    v.optional(v.pipe(v.string(), v.metadata({ format: 'date-time' }))),
+    `${description} An instant in ISO 8601 with a zone, or an age such as \`90m\`.`,
+  )
 const flag = (description: string) =>
   described(v.optional(v.picklist(['true', 'false'])), description)
 
