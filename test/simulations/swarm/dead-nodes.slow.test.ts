@@ -28,7 +28,7 @@ test('two replicas become one although a source of the refills dies', async () =
   const steps = [
     { at: 1000, action: { kind: 'request', by: 'n1', request: alter } },
     { at: 1000, action: { kind: 'await stage', stage: 'prepare' } },
-    { at: 1800, action: { kind: 'crash', nodes: ['n2'] } },
+    { at: 1000, action: { kind: 'crash', nodes: ['n2'] } },
     { at: 16_000, action: { kind: 'request', by: 'n1', request: removal } },
   ] as const
   const scenario = { ...drawDeadNodes(66), replicationFactor: 2, steps, faultPhase: 18_000 }
