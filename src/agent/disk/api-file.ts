@@ -87,7 +87,7 @@ export function listRunningApis(directory: string, userHome?: string): RunningAp
 }
 
 /** Returns undefined if it has been deleted. No command can run there. */
-function findWorkingDirectory(): string | undefined {
+export function findWorkingDirectory(): string | undefined {
   try {
     return process.cwd()
   } catch {

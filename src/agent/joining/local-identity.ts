@@ -8,6 +8,7 @@ import { getClusterId } from '../../cluster/record/record.ts'
 import { DEFAULT_CLUSTER_NAME } from '../../gossip/identity.ts'
 import type { Configuration } from '../configuration/configuration.ts'
 import { isExplicitlySet } from '../configuration/origins.ts'
+import { findWorkingDirectory } from '../disk/api-file.ts'
 import { readJsonFile } from '../disk/atomic-file.ts'
 import type { OpenedDataDirectory } from '../disk/data-directory.ts'
 import { createRequire } from '../system/module-url.ts'
@@ -81,7 +82,7 @@ export async function readLocalIdentity(
   const main = process.argv[1] ?? ''
   const script = findScript(main, process.env)
   const found = await findPackage(script, NamedPackageSchema)
-  const directory = process.cwd()
+  const directory = findWorkingDirectory() ?? sep
   const hostId = restored?.hostId
   const members = restored?.members.map(({ identity }) => identity.hostId) ?? []
   const peers = members.filter((each) => each !== hostId)
