@@ -46,7 +46,8 @@ test.each([
 )
 
 test('an agent with the default addresses runs, and its warning names the cause', async () => {
-  const { stdout, stderr } = await run({ cluster: `permission-${process.pid}` }, ['--allow-addons'])
+  const settings = { cluster: `permission-${process.pid}`, expect: 1 }
+  const { stdout, stderr } = await run(settings, ['--allow-addons'])
   expect(JSON.parse(stdout)).toEqual({})
   expect(stderr).toContain('--permission')
 })
