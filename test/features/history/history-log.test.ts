@@ -8,6 +8,7 @@ import { utf8Length } from '../../../src/base/utf8.ts'
 import { limitItems } from '../../../src/features/history/agent/answer-gaps.ts'
 import { MIN_FREE_BYTES, RESERVE_SHARE } from '../../../src/features/history/agent/history-files.ts'
 import { EPHEMERAL_CHARS, type LogFiles } from '../../../src/features/history/agent/history-log.ts'
+import { CORRECTION_EVENT } from '../../../src/features/history/core/correction.ts'
 import {
   formatEntry,
   parseEntry,
@@ -60,6 +61,28 @@ test('entries outlast a crash, also after a torn or corrupt line, in private fil
   expect(begins).toBe(STARTED_AT)
   expect(statSync(join(directory, 'members')).mode & 0o077).toBe(0)
 })
+
+test.each([-3_600_000, -1500, 3_600_000])(
+  'the entries before a correction by %i ms are read on the right clock, as uncertain',
+  async (millis) => {
+    const upgradedAt = 10_000_000
+    const times = Array.from({ length: 400 }, (_, i) => upgradedAt - 400 + i)
+    const old = openLog(openFiles())
+    for (const time of times) {
+      old.log.add('ring', createEntry(time - millis, 'ring.frozen'))
+      if (time % 100 === 0) await old.flush()
+    }
+    await old.close()
+    expect(readdirSync(directory)).toContain('ring.old')
+    const { log, read, flush } = openLog(openFiles())
+    for (const topic of TOPICS) log.add(topic, createEntry(upgradedAt, CORRECTION_EVENT, 'n1', millis))
+    log.add('ring', createEntry(upgradedAt + 1, 'ring.thawed'))
+    for (const { entries, clockSetAt } of [await read(), await flush()]) {
+      expect(entries.map(({ time }) => time)).toEqual([...times, upgradedAt + 1])
+      expect(clockSetAt).toBe(upgradedAt)
+    }
+  },
+)
 
 test("another host ID's history is neither told nor kept", async () => {
   const former = openLog(openFiles({ hostId: 'former' }))

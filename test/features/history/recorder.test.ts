@@ -1,7 +1,9 @@
 /** Tests which events and fields enter the history. */
 import { expect, test } from '@jest/globals'
+import { at } from '../../../src/base/assert.ts'
+import { CORRECTION_EVENT } from '../../../src/features/history/core/correction.ts'
 import { HistoryRecorder } from '../../../src/features/history/core/recorder.ts'
-import type { RecordedEntry } from '../../../src/features/history/core/entry.ts'
+import { TOPICS, type RecordedEntry } from '../../../src/features/history/core/entry.ts'
 import { PHI_CRASH_PROOF } from '../../../src/gossip/accusation.ts'
 import type { Evidence } from '../../../src/gossip/view.ts'
 import type { Node, NodeEvent } from '../../../src/node/node.ts'
@@ -104,4 +106,24 @@ test.each([
   recorder.recordPreviousRun([...earlier, ...entries])
   const marks = entries.filter(({ event }) => event === 'agent.unstopped')
   expect(marks.map((mark) => mark.millis)).toEqual(millis)
+})
+
+test.each([
+  { past: '0.14.0', lead: 60_000, marks: TOPICS.length },
+  { past: '0.14.0', lead: 900, marks: 0 },
+  { past: 'this build', lead: 60_000, marks: 0 },
+  { past: 'nothing', lead: 60_000, marks: 0 },
+])('after $past, clocks that lead by $lead ms mark $marks topics', ({ past, lead, marks }) => {
+  const earlier = setUp()
+  if (past !== 'nothing') earlier.recorder.handleNodeEvent({ kind: 'gossip.started' } as NodeEvent)
+  const { recorder, entries } = setUp([], [10_000 + lead, 10_000 + lead])
+  recorder.recordPreviousRun(
+    earlier.entries.map(({ tags: _, ...old }, i) =>
+      past === '0.14.0' ? old : at(earlier.entries, i),
+    ),
+  )
+  recorder.flush()
+  const isMark = ({ event }: RecordedEntry) => event === CORRECTION_EVENT
+  expect(entries.filter(isMark).map(({ millis }) => millis)).toEqual(Array(marks).fill(lead))
+  expect(entries.findLastIndex(isMark)).toBe(marks - 1)
 })

@@ -8,11 +8,12 @@ import { getOrCompute } from '../../../base/collections/cache.ts'
 import type { Millis } from '../../../base/machine.ts'
 import { withTimeout, type ScheduleTimer } from '../../../base/timers.ts'
 import type { HostId } from '../../../gossip/identity.ts'
+import { applyCorrection } from '../core/correction.ts'
 import { formatEntry, readTime } from '../core/entry.ts'
 import type { RecordedEntry, HistoryFilter, Topic } from '../core/entry.ts'
 import { createExcerpt, type HistoryExcerpt } from '../core/excerpt.ts'
 import { createGap, HOLE_EVENT, joinGaps, type Gap } from '../core/gaps.ts'
-import { cutLines, TopicScan } from '../core/segments.ts'
+import { cutLines, TopicScan, type Segment } from '../core/segments.ts'
 import type { HistoryFiles } from './history-files.ts'
 import { SerialQueue } from './serial-queue.ts'
 
@@ -109,9 +110,11 @@ export class HistoryLog {
         const stored = await from.read(topic).catch(() => undefined)
         if (stored === undefined) continue
         const scan = new TopicScan(topic, filter, stored.begins)
-        scan.addOld(stored.old)
-        scan.add(stored.current)
-        scans.set(topic, this.addUnwritten(scan))
+        const segments = [stored.old, stored.current, this.getUnwritten(topic)]
+        for (const [i, segment] of applyCorrection(segments).entries())
+          if (i === 0) scan.addOld(segment)
+          else scan.add(segment)
+        scans.set(topic, this.addDropped(scan))
       }
     }
     if (files !== undefined && this.operations.length < MAX_QUEUED_OPERATIONS) {
@@ -193,12 +196,16 @@ export class HistoryLog {
     const { files, startedAt } = this.deps
     const scan = new TopicScan(topic, filter, files === undefined ? startedAt : 0)
     if (files !== undefined) scan.gaps.push(createGap('unread', null, 0, Infinity))
-    return this.addUnwritten(scan)
+    scan.add(this.getUnwritten(topic))
+    return this.addDropped(scan)
   }
 
-  private addUnwritten(scan: TopicScan): TopicScan {
-    const { lines, dropped } = this.getQueue(scan.topic)
-    scan.add({ text: lines.join('\n'), writtenAt: Infinity })
+  private getUnwritten(topic: Topic): Segment {
+    return { text: this.getQueue(topic).lines.join('\n'), writtenAt: Infinity }
+  }
+
+  private addDropped(scan: TopicScan): TopicScan {
+    const { dropped } = this.getQueue(scan.topic)
     if (dropped === undefined) return scan
     if (this.deps.files !== undefined) scan.gaps.push({ ...dropped, reason: 'lost' })
     else if (dropped.longestMs !== null) scan.gaps.push(dropped)

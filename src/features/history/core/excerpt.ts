@@ -51,7 +51,7 @@ export function createExcerpt(
     text: formatGaps(gaps) + [...new Set(kept)].join('\n'),
     begins,
     cutUntil: ends.length === 0 ? null : Math.max(...ends),
-    clockSetAt: findLastClockStep(scans),
+    clockSetAt: Math.max(findLastClockStep(scans), ...scans.map((scan) => scan.correctedAt)),
   }
 }
 

@@ -22,7 +22,8 @@ import type { Node, NodeEvent } from '../../../node/node.ts'
 import { decodeFindings } from '../../../reports/metadata/findings-metadata.ts'
 import { wasStopPlanned } from '../../../reports/stability.ts'
 import { ChangeWatch, MIN_WAIT_MS } from './change-watch.ts'
-import type { RecordedEntry, Topic } from './entry.ts'
+import { CORRECTION_EVENT } from './correction.ts'
+import { TOPICS, type RecordedEntry, type Topic } from './entry.ts'
 import { HistoryClock, type ClockReading } from './history-clock.ts'
 import { findLostQuorums } from './lost-quorums.ts'
 import { CATCH_UP_MS } from './observation.ts'
@@ -39,6 +40,8 @@ const CHECK_DELAY_MS: Millis = 250
 /** The first entries of a run wait this long at most for a first peer, and then for more clocks. */
 const CLOCK_WAIT_MS = { contact: 60_000, samples: 2000 }
 const MAX_UNDATED_ENTRIES = 1000
+/** The start of a run that dates its entries by a `HistoryClock` has this tag. */
+const DATED_TAG = 'dated'
 
 type EntryFields = Partial<Omit<RecordedEntry, 'time' | 'event'>>
 
@@ -65,6 +68,8 @@ export class HistoryRecorder {
   private undated: (readonly [Topic, RecordedEntry])[] | undefined = []
   private undatedUntil: MonotonicMillis
   private readyAt: WallMillis | undefined
+  /** Whether 0.14.0 wrote all earlier entries. */
+  private isPastOnWallClock = false
   private hasSeenRecord = false
   private regainedContactAt: MonotonicMillis
   private lastVote = { epoch: 0, at: 0 }
@@ -102,7 +107,7 @@ export class HistoryRecorder {
         this.record('stalls', event.kind, { millis: event.millis })
         break
       case 'gossip.started':
-        this.record('runs', 'agent.ready')
+        this.record('runs', 'agent.ready', { tags: [DATED_TAG] })
         break
       case 'self.reborn':
         this.record('runs', event.kind)
@@ -153,6 +158,7 @@ export class HistoryRecorder {
    * @param runs the topic's entries in the order in which they were written
    */
   recordPreviousRun(runs: readonly RecordedEntry[]): void {
+    this.isPastOnWallClock = runs.length > 0 && !runs.some(({ tags }) => tags?.includes(DATED_TAG))
     const last = runs.findLast(
       ({ event, time }) =>
         (event === 'agent.ready' && time !== this.readyAt) || event === 'agent.stopping',
@@ -226,6 +232,10 @@ export class HistoryRecorder {
       this.undatedUntil = Math.min(this.undatedUntil, now + wait)
     if (now < this.undatedUntil && undated.length < MAX_UNDATED_ENTRIES) return now
     this.undated = undefined
+    if (this.isPastOnWallClock && clock.correction !== 0) {
+      const mark = this.createEntry(this.startedAt, CORRECTION_EVENT, { millis: clock.correction })
+      for (const topic of TOPICS) this.add(topic, mark)
+    }
     for (const [topic, entry] of undated) this.add(topic, entry)
     return now
   }

@@ -1,6 +1,7 @@
 /** Selects the lines of one topic from the text of its segments, and notes where entries are absent. */
 import type { Millis } from '../../../base/machine.ts'
 import { utf8Length } from '../../../base/utf8.ts'
+import { CORRECTION_EVENT } from './correction.ts'
 import { formatEntry, matchesFilter, parseEntry, readInteger, readTime } from './entry.ts'
 import type { HistoryFilter, Topic } from './entry.ts'
 import { createGap, HOLE_EVENT, type Gap } from './gaps.ts'
@@ -40,6 +41,8 @@ export class TopicScan {
   begins: number
   /** The last step of the clock, whatever the filter. */
   lastClockStep: string | undefined
+  /** The entries before this time were shifted by how wrong the clock was then. */
+  correctedAt = 0
   private readonly filter: HistoryFilter
   /** A line that has none of these is not about the filter's node. */
   private readonly references: readonly string[]
@@ -113,7 +116,8 @@ export class TopicScan {
     if (event === HOLE_EVENT)
       this.gaps.push(createGap('lost', topic === 'runs' ? null : topic, from, time))
     if (event === CUT_EVENT) this.gaps.push(createGap('cut', topic, from, time, Number(detail)))
-    return event !== CUT_EVENT
+    if (event === CORRECTION_EVENT) this.correctedAt = time
+    return event !== CUT_EVENT && event !== CORRECTION_EVENT
   }
 }
 
