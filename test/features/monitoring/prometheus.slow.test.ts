@@ -108,7 +108,7 @@ describeWithPrometheus(`Prometheus${isInstalled ? '' : ' is missing'}`, () => {
 
   test('has a series for each finding until the finding clears', async () => {
     const countQuery =
-      'count(murmur_findings{code="ring.none",grave="false",severity="warning"}) == 2'
+      'count(murmur_findings{code="ring.none",grave="true",severity="critical"}) == 2'
     await until(async () => (await query(countQuery))?.length === 1, 'both agents report ring.none')
     agents[0]?.command({ kind: 'found' })
     const seriesQuery = 'murmur_findings{code="ring.none"}'
