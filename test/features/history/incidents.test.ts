@@ -160,6 +160,11 @@ test('tags are stored as strings after the mentions, which 0.14.0 accepts', () =
   expect((JSON.parse(line) as unknown[]).slice(6)).toEqual(['n2', expect.any(String)])
 })
 
+test('first starts that are one incident last from the earliest to the latest', () => {
+  const starts = [1, 2, 3].map((n) => observe(n, n * 90_000, 'agent.ready', about(n)))
+  expect(merge(starts).incidents).toMatchObject([{ kind: 'event', start: 90_000, end: 270_000 }])
+})
+
 test('any entries, also contradictory ones, give incidents that do not end before they start', async () => {
   const node = fc.integer({ min: 1, max: 4 })
   const entry = fc

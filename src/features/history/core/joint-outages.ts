@@ -80,7 +80,7 @@ export function joinSimultaneous(outages: readonly ChargedOutage[]): ChargedOuta
       const { incident: first } = group[0]
       const fields = {
         ...first,
-        end: first.kind === 'event' ? first.end : findMax(all, ({ end }) => end),
+        end: findMax(all, ({ end }) => end),
         millis: findMax(all, ({ millis }) => millis),
         nodes: all.flatMap(({ nodes }) => nodes),
         peers: all.flatMap(({ peers }) => peers),
