@@ -169,12 +169,21 @@ export class NightJudge {
     }
   }
 
-  /** Whether an outage is told to go on although all of its nodes had long been well. */
+  /**
+   * Whether an outage is told to go on although all of its nodes had long been well. That of a node
+   * which was not read is told to last until the node is seen again.
+   */
   private outlastsFaults(incident: ToldIncident): boolean {
     const { truth } = this
     const end = Math.min(incident.end, this.night.end)
+    const isUnseen = (name: string, time: Millis): boolean =>
+      this.record.histories.every(
+        (agent) => truth.listSeparating(agent.name, name, time).length > 0,
+      )
     const isAffected = (name: string, time: Millis): boolean =>
-      incident.kind === 'down' ? !truth.isRunning(name, time) : truth.countSeparated(name, time) > 0
+      incident.kind === 'down'
+        ? !truth.isRunning(name, time) || (!this.isRead([name]) && isUnseen(name, time))
+        : truth.countSeparated(name, time) > 0
     const instants = truth.listInstants(end - LATE_VERDICT_MS, end)
     return (
       isFault(incident) &&
@@ -212,11 +221,12 @@ export class NightJudge {
     )
   }
 
-  /** The absence of a node that can testify must be told as such. */
+  /** The absence of a node that can testify must be told as such. A run that fails at once leaves no entry. */
   private tells(incident: ToldIncident, fault: NightFault): boolean {
     const { start, end, startsAfter = start } = incident
     const named = toNames([...incident.nodes, ...incident.peers])
-    const canTestify = isAbsence(fault) && this.isRead(fault.nodes)
+    const hasRunAgain = fault.nodes.some((it) => this.truth.isRunning(it, fault.to + TOLERANCE_MS))
+    const canTestify = isAbsence(fault) && this.isRead(fault.nodes) && hasRunAgain
     if (canTestify)
       return (
         incident.kind === 'down' &&

@@ -222,6 +222,8 @@ class NightRun {
         dc,
         entries: sinceStart,
         uncertainUntil: uncertainUntil - START_WALL_TIME_MS,
+        // Like real files, the history begins with the first start.
+        gaps: [{ from: -Infinity, to: name === night.join?.name ? night.join.at : 0 }],
       }
     })
     const unread = world.hosts

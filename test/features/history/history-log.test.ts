@@ -75,7 +75,8 @@ test.each([-3_600_000, -1500, 3_600_000])(
     await old.close()
     expect(readdirSync(directory)).toContain('ring.old')
     const { log, read, flush } = openLog(openFiles())
-    for (const topic of TOPICS) log.add(topic, createEntry(upgradedAt, CORRECTION_EVENT, 'n1', millis))
+    for (const topic of TOPICS)
+      log.add(topic, createEntry(upgradedAt, CORRECTION_EVENT, 'n1', millis))
     log.add('ring', createEntry(upgradedAt + 1, 'ring.thawed'))
     for (const { entries, clockSetAt } of [await read(), await flush()]) {
       expect(entries.map(({ time }) => time)).toEqual([...times, upgradedAt + 1])

@@ -46,6 +46,23 @@ test('a short stall just before a short isolation is not blamed for its down', (
   expect(tryNight(199).falsehoods).toEqual([])
 })
 
+test('a node that lost only a minority is not called cut off with one that lost all', () => {
+  expect(tryNight(498).falsehoods).toEqual([])
+})
+
+test('the outage of a node that restarts out of reach is open, and that of one in reach is not', () => {
+  const stop = ['stop', 'n2', 30, 40] satisfies Parameters<typeof createNight>[0][number]
+  const isolate = (from: number) => tell(createNight([stop, ['isolation', 'n2', from, Infinity]]))
+  const unseen = isolate(35)
+  expect(unseen.incidents).toContainEqual(expect.objectContaining({ cause: 'stop', end: Infinity }))
+  expect(unseen.check()).toEqual([])
+  const { incidents, check } = isolate(100)
+  expect(check()).toEqual([])
+  expect(check(incidents.map((it) => (it.cause === 'stop' ? { ...it, end: 80_000 } : it)))).toEqual(
+    ['invented'],
+  )
+})
+
 test('a host that lost its network lacks its quorum, and the judge objects if its peers are called down', () => {
   const { incidents, check } = tell(createNight([['isolation', 'n4', 30, 100]]))
   const quorums = [{ keyspace: 'shop', level: 'QUORUM', isAllKeys: true, isOnlyThere: true }]

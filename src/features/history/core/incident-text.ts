@@ -70,7 +70,10 @@ export class IncidentWording {
         : `${nodes} ${can} reach ${peers}`
     switch (kind) {
       case 'down':
-        return `${nodes} ${be} down${times}${describeCause(incident)}`
+        // A node that was started again may be out of reach.
+        if (isOpen && count === 1 && cause !== '')
+          return `${nodes} ${isOne ? 'has' : 'have'} not been seen since ${describeCause(incident)}`
+        return `${nodes} ${be} down${times}${cause && ': '}${describeCause(incident)}`
       case 'cut-off':
         return `${nodes} ${be} cut off${times}`
       case 'unreachable':
@@ -122,13 +125,13 @@ function describeCause({ cause, nodes, count, millis, start, startsAfter }: Inci
     startsAfter === undefined ? '' : `, and came up to ${formatLength(start - startsAfter)} earlier`
   switch (cause) {
     case 'stall':
-      return `: ${it} stalled for ${isOne && count === 1 ? '' : 'up to '}${formatLength(millis)}`
+      return `${it} stalled for ${isOne && count === 1 ? '' : 'up to '}${formatLength(millis)}`
     case 'crash':
-      return `: ${its} ${isOne ? 'process' : 'processes'} ended without a stop`
+      return `${its} ${isOne ? 'process' : 'processes'} ended without a stop`
     case 'stop':
-      return `: ${it} ${isOne ? 'was' : 'were'} stopped`
+      return `${it} ${isOne ? 'was' : 'were'} stopped`
     case 'unrecorded':
-      return `: the end of ${its} ${isOne ? 'run' : 'runs'} was not recorded${bound}`
+      return `the end of ${its} ${isOne ? 'run' : 'runs'} was not recorded${bound}`
     default:
       return ''
   }
@@ -152,7 +155,7 @@ function describeQuorums(quorums: readonly LostQuorum[]): string[] {
     ),
   ].map(
     ([lack, same]) =>
-      `${formatList(same.map(({ keyspace }) => keyspace ?? 'the ring voters'))} ${lack}`,
+      `${formatList([...new Set(same.map(({ keyspace }) => keyspace ?? 'the ring voters'))])} ${lack}`,
   )
 }
 

@@ -6,7 +6,8 @@ import { at } from '../../../base/assert.ts'
 import { getOrCompute } from '../../../base/collections/cache.ts'
 import type { Millis } from '../../../base/machine.ts'
 import type { HostId } from '../../../gossip/identity.ts'
-import { findMax, overlaps, splitWhere, type NamedNode, type TimeSpan } from './observation.ts'
+import { findMax, findMin, overlaps, splitWhere } from './observation.ts'
+import type { NamedNode, TimeSpan } from './observation.ts'
 import type { Loss } from './testimony.ts'
 
 /** The verdicts on one fault follow each other more closely than this. */
@@ -17,6 +18,8 @@ export const RECOVERY_MS: Millis = 45_000
 export interface NetworkSplit extends TimeSpan {
   /** The smaller one first. */
   readonly sides: readonly [readonly NamedNode[], readonly NamedNode[]]
+  /** Each node of the smaller side lost contact with at least this many. */
+  readonly fewestLost: number
   readonly losses: readonly Loss[]
   readonly isEndSeen: boolean
 }
@@ -33,12 +36,17 @@ export function findNetworkFaults(all: readonly Loss[]): NetworkSplit[] {
     const end = findEnd(crossing)
     const losses = crossing.filter(({ from }) => from <= end.to)
     const involved = losses.length === group.length ? parties : listParties(losses)
-    const { one = [], other = [] } = Object.groupBy(
-      involved.map(({ node }) => node),
-      ({ hostId }) => (first.has(hostId) ? 'one' : 'other'),
+    const { one = [], other = [] } = Object.groupBy(involved, ({ node }) =>
+      first.has(node.hostId) ? 'one' : 'other',
     )
-    const sides = one.length <= other.length ? ([one, other] as const) : ([other, one] as const)
-    faults.push({ sides, losses, from: Math.min(end.to, findUsualStart(losses)), ...end })
+    const [smaller, larger] = one.length <= other.length ? [one, other] : [other, one]
+    faults.push({
+      sides: [smaller.map(({ node }) => node), larger.map(({ node }) => node)],
+      fewestLost: findMin(smaller, ({ others }) => others.size),
+      losses,
+      from: Math.min(end.to, findUsualStart(losses)),
+      ...end,
+    })
     const rest = losses.flatMap((loss) => takeRest(loss, end.to))
     const others =
       involved === parties ? [] : group.filter((it) => !crosses(it) || it.from > end.to)

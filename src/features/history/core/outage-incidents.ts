@@ -4,7 +4,7 @@
  *
  * 1. The subject recorded a stall, a stop or a start at that time: it was down.
  * 2. The subject cannot testify, but its observers saw it refuse connections or announce a stop.
- * 3. The subject was running, so the network failed. A side that a majority lost was cut off.
+ * 3. The subject was running, so the network failed. Nodes that each lost a majority were cut off.
  * 4. The observer was itself cut off, which explains whatever else it lost.
  * 5. Otherwise it is only known who lost whom.
  */
@@ -143,7 +143,8 @@ export class OutageFinder {
     const lost = new Set(losses.map(({ subject }) => subject.hostId))
     const wasLost = (side: readonly NamedNode[]): boolean =>
       side.some(({ hostId }) => lost.has(hostId))
-    const isCutOff = larger.length > smaller.length && 2 * larger.length > this.countRunning(fault)
+    const isCutOff =
+      larger.length > smaller.length && 2 * fault.fewestLost > this.countRunning(fault)
     const [nodes, peers] = isCutOff || wasLost(smaller) ? [smaller, larger] : [larger, smaller]
     const kind = isCutOff ? 'cut-off' : 'unreachable'
     const cause = !isCutOff && wasLost(peers) ? 'mutual' : ''
