@@ -98,6 +98,7 @@ const DECIDING_FILES: readonly string[] = [
 const NON_DECIDING_FUNCTIONS: Readonly<Record<string, readonly string[]>> = {
   'cluster/changes/paxos/learner.ts': ['reportUnreadable', 'reportUnsupportedLevel'],
   'cluster/changes/proposals/proposals.ts': ['blockOversizedMove', 'mayJoinsWait'],
+  'gossip/table/cluster-clock.ts': ['listOffsets'],
   'cluster/plan/affected-ranges.ts': ['get streamedFraction', 'computeStreamedFraction'],
   'locks/acceptor-reports.ts': ['inspectLock'],
   'locks/session-table.ts': ['timeSinceRenewal'],
@@ -188,6 +189,10 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
     findAdoptionObstacle: ADOPTION,
     isMadeByRecovery: ADOPTION,
   },
+  // Every ring of a scenario has at least the base level.
+  'cluster/changes/proposals/voter-agreement.ts': {
+    findVersion: ['cluster/simulated/base-level.medium.test.ts', 'a ring of level 15 rises'],
+  },
   // No agent with locks rejoins under a new host ID.
   'locks/caller-queues.ts': { listRequests: REJOIN },
   'locks/proposer.ts': { resign: REJOIN },
@@ -220,6 +225,11 @@ export const DIRECTLY_TESTED_FUNCTIONS: Readonly<
   },
   [`${KV}/repair/round.ts`]: {
     compareFilters: [`${KV}/repair-round.medium.test.ts`, 'finds a row that only n3 lacks'],
+    // Few seeds restore the disk of one of two replicas.
+    requestWatermarks: [
+      `${KV}/repair-round.medium.test.ts`,
+      'a restored one brings no deleted row',
+    ],
   },
   // Scenarios leave an intact replica of each corrupt row, and only the library merges rows directly.
   [`${KV}/requests/datacenter-fencing.ts`]: { isRestorableRemotely: LOST_TOKEN },

@@ -136,10 +136,11 @@ async function runRound(
     mayRaise = true,
     shouldRespond = (_: RepairRoundRequest): boolean => true,
     onBytesSent = (_: number): void => undefined,
+    ring = record,
   } = {},
 ): Promise<RepairRoundResult> {
   const { keyspace, range } = segment
-  const round = { epoch: record.epoch, leader: hostIdFor('n1'), keyspace, range }
+  const round = { epoch: ring.epoch, leader: hostIdFor('n1'), keyspace, range }
   const leader = new RepairLeader(
     { ...round, writeBarrier: time, upTo: time, purgeWatermark },
     segment,
@@ -153,7 +154,7 @@ async function runRound(
       expect(request).toEqual(sentRequest)
       const response = await assertDefined(replicas.get(request.to), 'a replica').handleRequest(
         request,
-        record,
+        ring,
       )
       if (response === undefined || !shouldRespond(request)) return undefined
       const responseBytes = assertDefined(encodeRepairResponse(response), 'bytes')
@@ -379,6 +380,29 @@ test('a disputed row is neither restored nor deleted while the third replica is 
   await repairAllSegments(({ to }) => to !== hostIdFor('n3'))
   expect(await allReplicas[0]?.rows()).toHaveLength(1)
   expect(await allReplicas[1]?.rows()).toEqual([])
+})
+
+test('of two replicas, a restored one brings no deleted row back, and one that lost a row gets it', async () => {
+  const ring = withKeyspace(bootstrapRing('n1', 'n2'), 2).record
+  const [one, two] = [new TestReplica(), new TestReplica()]
+  const replicas = new Map([one, two].map((each, i) => [hostIdFor(`n${i + 1}`), each]))
+  const segment = { ...WHOLE_RING, replicas: [...replicas.keys()] }
+  const repair = (time: number) => runRound(replicas, segment, { ring, time, purgeWatermark: time })
+  const [kept, deleted] = [createRow(1, 5, 'kept'), createRow(2, 5, 'deleted')]
+  for (const { store } of [one, two]) for (const row of [kept, deleted]) await store.put(row)
+  await repair(NOW)
+  const restore = await two.backUpDisk()
+  for (const { store } of [one, two]) await store.put(createRow(2, NOW + 1, null), 'client')
+  for (const time of [NOW + 2, NOW + 3]) await repair(time)
+  const rows = await one.rows()
+  expect(rows).toHaveLength(1)
+
+  await restore()
+  for (const time of [NOW + 4, NOW + 5, NOW + 6]) await repair(time)
+  expect([await one.rows(), await two.rows()]).toEqual([rows, rows])
+  await two.storage.write([{ key: kept.key, value: null }])
+  for (const time of [NOW + 7, NOW + 8]) await repair(time)
+  expect([await one.rows(), await two.rows()]).toEqual([rows, rows])
 })
 
 test('a replica rejects a write barrier that is ahead of its clock', async () => {
