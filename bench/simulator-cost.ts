@@ -1,5 +1,5 @@
 /**
- * Measures the CPU time and the peak memory of one simulation, with GNU time. It gives up after ten
+ * Measures the CPU time and the peak memory of one simulation, with GNU time. It stops after ten
  * minutes of CPU time.
  *
  *   node bench/simulator-cost.ts PROTOCOL SCENARIO NODES

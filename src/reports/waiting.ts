@@ -125,7 +125,7 @@ export function listJoiningNodes(view: GossipView, ring: RingView): Waiting[] {
     .map(({ name, hostId }) => ({ name, hostId, ...toAwaitedAction('join the ring') }))
 }
 
-/** Lists this agent if it still needs a ring that nobody has bootstrapped. */
+/** Lists this agent if it still needs a ring, and none has been bootstrapped. */
 export function listBootstrapWait(
   { members }: GossipView,
   { lacksRing, bootstrap }: RingView,

@@ -178,7 +178,7 @@ function listCandidates({ cells }: EdgeRow, header: EdgeRow | undefined): number
   return others.length < 2 ? all : others
 }
 
-/** Times run forwards, so numbers that often fall have no rival. `start` is seldom a node. */
+/** Times run forwards, so numbers that often fall are no times. `start` is rarely a node. */
 function listTitledPairs([one, other, ...rest]: Column[], heads: readonly string[]): Pair[] {
   if (one === undefined || other === undefined) return []
   const falls = (end: string, row: number) => one.distinct.has(end) && +end < +at(one.cells, row)

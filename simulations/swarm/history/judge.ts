@@ -129,7 +129,7 @@ export class NightJudge {
       case 'down':
         for (const name of nodes) {
           const absences = night.faults.filter((it) => isAbsence(it) && it.nodes.includes(name))
-          // Nobody can tell when a run ended during an isolation, if it recorded nothing of that.
+          // No history shows when a run ended during an isolation, if it recorded nothing of that.
           const wasCutOff = cause === 'unrecorded' && truth.isCutOff(name, start)
           const index = absences.findIndex(
             (it, i) =>

@@ -203,7 +203,7 @@ const convergence = v.looseObject({
   origin: described(v.string(), 'The name of the agent that published the probe.'),
   converged: described(
     v.nullable(v.boolean()),
-    'Whether all `members` got the probe, none differs, and `agreeing` is a majority of `total`. Null if this agent is that majority, and measured nobody.',
+    'Whether all `members` got the probe, none differs, and `agreeing` is a majority of `total`. Null if this agent is that majority, and measured no other.',
   ),
   agreeing: described(v.optional(count), 'How many of `total` agree, with the responding agent.'),
   total: described(

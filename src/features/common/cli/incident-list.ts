@@ -77,7 +77,7 @@ export function sortBySeverity<T extends ListedIncident>(incidents: readonly T[]
 }
 
 function rankKind(incident: ListedIncident): number {
-  // Somebody meant a stop, and a rolling restart has one for each node.
+  // A stop is intended, and a rolling restart has one for each node.
   if (isOutage(incident)) return incident.cause === 'stop' ? 1 : 3
   return ['link', 'wait', 'finding'].includes(incident.kind) ? 2 : 0
 }

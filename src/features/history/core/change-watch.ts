@@ -116,7 +116,7 @@ export class ChangeWatch {
     return [...requests, ...moves]
   }
 
-  /** A node's own join follows from its start, which somebody ordered. A standby's does not. */
+  /** A node's own join follows from its start, which an operator ordered. A standby's does not. */
   private isPolicy(request: ChangeRequest): boolean {
     const { node } = this
     if (!isAutomatic(request)) return false

@@ -108,7 +108,7 @@ export class Involvement {
 
 /**
  * @param told the entries that an incident tells
- * @param items one for each suspicion, whoever shared it
+ * @param items one for each suspicion, however many agents shared it
  */
 export function countDisturbances(
   allStalls: readonly Observation[],

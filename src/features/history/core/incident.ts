@@ -33,9 +33,9 @@ export interface Incident {
   /** The length of the longest stall, or the size of a clock step. */
   readonly millis: Millis
   readonly count: number
-  /** Set if nobody saw it begin, which it then did between this time and `start`. */
+  /** Set if no agent saw it begin, which it then did between this time and `start`. */
   readonly startsAfter?: number
-  /** Set if nobody saw it end, so that it lasted at least until `end`. */
+  /** Set if no agent saw it end, so that it lasted at least until `end`. */
   readonly endsLater?: boolean
   readonly isTimeUncertain: boolean
   readonly quorums: readonly LostQuorum[]

@@ -151,7 +151,7 @@ function listParties(losses: readonly Loss[]): Party[] {
   return [...parties.values()]
 }
 
-/** Returns the smaller of two sides within which nobody lost another, if there are such. */
+/** Returns the smaller of two sides within which no node lost another, if there are such. */
 function findBipartition(parties: readonly Party[]): Party[] | undefined {
   const isFirst = new Map([[at(parties, 0), true]])
   // The iteration also visits what it adds.

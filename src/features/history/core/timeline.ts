@@ -1,4 +1,4 @@
-/** Lists the entries of all agents unfolded: one item for each occurrence, whoever recorded it. */
+/** Lists the entries of all agents unfolded: one item for each occurrence, however many agents recorded it. */
 import { at } from '../../../base/assert.ts'
 import { getOrCompute } from '../../../base/collections/cache.ts'
 import type { Millis } from '../../../base/machine.ts'

@@ -26,7 +26,7 @@ export interface IncidentLane {
 
 interface LaneMark {
   readonly incident: NumberedIncident
-  /** Whether the lane's nodes were only the other side of somebody's outage. */
+  /** Whether the lane's nodes were only the other side of another node's outage. */
   readonly isPeer: boolean
 }
 

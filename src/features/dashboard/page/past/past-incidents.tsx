@@ -24,7 +24,7 @@ export function PastIncidents({ span, cursor }: PastIncidentsProps) {
   const [isPending, setPending] = useState(true)
   const [refreshCount, setRefreshCount] = useState(0)
   useEffect(() => {
-    // An agent runs one survey at a time, so one that nobody awaits would delay the others.
+    // An agent runs one survey at a time, so an abandoned one would delay the others.
     const stop = new AbortController()
     const { signal } = stop
     const read = async (): Promise<void> => {
