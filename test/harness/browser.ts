@@ -3,7 +3,8 @@ import { findOnPath } from '../../scripts/mdbook.ts'
 
 const path = process.env['PATH'] ?? ''
 
+/** The headless shell comes first: the full browser also renders its own interface for every page. */
 export const browserPath: string | undefined =
-  ['chromium', 'chromium-browser', 'google-chrome']
+  ['chromium-headless-shell', 'chromium', 'chromium-browser', 'google-chrome']
     .map((name) => findOnPath(name, path))
     .find((found) => found !== null) ?? undefined
