@@ -7,6 +7,9 @@ import { assertDefined } from '../../src/base/assert.ts'
 
 export const allChapters = await chapters()
 
+/** The chapters whose checks do not run the node, so that its other modules make no difference. */
+export const WITHOUT_NODE = [11, 11.1, 14, 15, 16, 21, 22, 22.1, 23.1, 30, 32.1]
+
 export function getChapter(number: number): Chapter {
   return assertDefined(
     allChapters.find((each) => each.number === number),

@@ -1,4 +1,4 @@
-/** Tests what chapter 35 says about its bugs, beyond the checks that course.slow.test.ts runs. */
+/** Tests what chapter 35 says about its bugs, beyond course-checks.release.test.ts. */
 import { describe, expect, test } from '@jest/globals'
 import { SilentHealth } from '../../book/course/drafts/health.ts'
 import { Mistake } from '../../book/course/given/cluster.ts'

@@ -1,6 +1,6 @@
 /**
- * Each invariant that an exercise states has a planted violation. course.slow.test.ts demands that a
- * check detects it.
+ * Each invariant that an exercise states has a planted violation. course-checks.release.test.ts
+ * demands that a check detects it.
  */
 import { expect, test } from '@jest/globals'
 import { readdirSync, readFileSync } from 'node:fs'

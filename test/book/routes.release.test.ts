@@ -47,7 +47,7 @@ test('each exercise of the main path starts and passes with only the files befor
       const checks = readFileSync(`book/course/chapters/${chapter.number}.ts`, 'utf8')
       const requested = findAll(checks, /(?<=\bfile\(')\w+/g)
       expect([...imported, ...requested].filter((file) => !hasFile(file))).toEqual([])
-      // course.slow.test.ts checks the node that has all earlier modules.
+      // course-checks.release.test.ts checks the node that has all earlier modules.
       const skipped = allChapters.filter(
         ({ number, file }) => number < chapter.number && !hasFile(file),
       )
