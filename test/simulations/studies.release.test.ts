@@ -4,12 +4,14 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { afterAll, expect, test } from '@jest/globals'
+import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import * as v from 'valibot'
+import { ensureBuilt } from '../harness/built.ts'
 
 const COMMAND = fileURLToPath(new URL('../../dist/murmur.js', import.meta.url))
 const STUDIES = fileURLToPath(new URL('../../examples/studies', import.meta.url))
 const folder = mkdtempSync(join(tmpdir(), 'murmur-studies-'))
+beforeAll(ensureBuilt)
 afterAll(() => rmSync(folder, { recursive: true }))
 
 const Mean = v.object({ mean: v.number() })
