@@ -6,14 +6,17 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { hash } from 'node:crypto'
 import { existsSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { constants, getPriority, setPriority } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import * as fc from 'fast-check'
+import { root } from '../run.ts'
 import { takeCoverage } from './coverage.ts'
 import { startCpuTimer } from './cpu-time.ts'
 import type Environment from './environment.ts'
 import { setGlobals, type Globals } from './globals.ts'
 import { registerModuleHooks } from './module-hooks.ts'
+import { isBackgroundFile } from './sequencer.ts'
 
 // Property tests draw the same values in every run, so that a commit passes or fails reproducibly.
 // The soak passes its own seed.
@@ -73,9 +76,19 @@ function rejectRetry(path: string) {
   writeFileSync(marker, '')
 }
 
+/**
+ * Lowers the priority of a worker, and of the threads that it starts from now on. That cannot be
+ * undone without privileges, so Jest's own process, which has no parent to send to, keeps its priority.
+ */
+function yieldToOtherWorkers() {
+  if (process.send === undefined) return
+  setPriority(Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL))
+}
+
 export default async function run(...args: Parameters<Framework>) {
   const [config, , environment, runtime, path] = args
   rejectRetry(path)
+  if (isBackgroundFile(path, root)) yieldToOtherWorkers()
   registerModuleHooks({ coverage: config.collectCoverage })
   const getCpuSeconds = startCpuTimer(path)
   const nativeLoader = {

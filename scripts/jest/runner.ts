@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { root, runTypeScript } from '../run.ts'
 import { listImported } from './imports.ts'
-import { groupTests } from './sequencer.ts'
+import { planStages } from './sequencer.ts'
 
 const { default: TestRunner } = createRequire(import.meta.url)(
   'jest-runner',
@@ -17,7 +17,7 @@ const { default: TestRunner } = createRequire(import.meta.url)(
 
 export default class BuildingRunner extends TestRunner {
   override async runTests(...args: Parameters<InstanceType<typeof TestRunner>['runTests']>) {
-    const [tests, ...rest] = args
+    const [tests, watcher, options] = args
     // Tests name files relative to the project, and an editor may start Jest anywhere.
     process.chdir(root)
     // No result may depend on the machine's time zone. Workers and their children inherit this one.
@@ -32,6 +32,10 @@ export default class BuildingRunner extends TestRunner {
     // Worker processes inherit both: test/harness/built.ts reads the first, and framework.ts the second.
     process.env['DIST_IS_BUILT'] = 'all'
     process.env['TESTS_STARTED'] = started.path
-    for (const group of groupTests(tests, root)) await super.runTests(group, ...rest)
+    for (const stage of planStages(tests, root)) {
+      // A serial run has no workers, and this process can run only one file at a time.
+      const groups = options.serial ? [stage.flat()] : stage
+      await Promise.all(groups.map((group) => super.runTests(group, watcher, options)))
+    }
   }
 }

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import CostReporter from '../../scripts/jest/cost-reporter.ts'
 import { COMMITTED_COSTS, MEASURED_COSTS } from '../../scripts/jest/cost-table.ts'
 import { readCosts, updateCosts } from '../../scripts/jest/cost-table.ts'
-import { groupTests, sortLongestFirst } from '../../scripts/jest/sequencer.ts'
+import { planStages, sortLongestFirst } from '../../scripts/jest/sequencer.ts'
 
 type FileResult = Parameters<CostReporter['onRunComplete']>[1]['testResults'][number]
 
@@ -77,6 +77,15 @@ test('files without a measurement start first, and then the others from the long
 test('the rolling upgrade runs alone, after all other files', () => {
   const upgrade = { path: realpathSync('test/released/rolling-upgrade.slow.test.ts') }
   const others = ['a', 'b'].map((name) => ({ path: join(process.cwd(), name) }))
-  expect(groupTests([upgrade, ...others], process.cwd())).toEqual([others, [upgrade]])
-  expect(groupTests([upgrade], process.cwd())).toEqual([[upgrade]])
+  expect(planStages([upgrade, ...others], process.cwd())).toEqual([[others], [[upgrade]]])
+  expect(planStages([upgrade], process.cwd())).toEqual([[[upgrade]]])
+})
+
+test('the longest simulations run beside the other files, in workers of their own', () => {
+  const simulations = ['seeds', 'recorded-runs'].map((name) => ({
+    path: realpathSync(`test/simulations/swarm/${name}.slow.test.ts`),
+  }))
+  const others = ['a', 'b'].map((name) => ({ path: join(process.cwd(), name) }))
+  expect(planStages([...simulations, ...others], process.cwd())).toEqual([[others, simulations]])
+  expect(planStages(simulations, process.cwd())).toEqual([[simulations]])
 })

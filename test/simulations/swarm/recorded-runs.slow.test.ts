@@ -15,6 +15,9 @@ import { isSeedOfSuite } from './seed-counts.ts'
 import { loadRecordedRun, swarmBugs, type SwarmBug } from './swarm-bugs.ts'
 import { openSwarmPool, type SwarmPool } from './swarm-pool.ts'
 
+/** This file runs at a low priority, so on a busy machine a run takes many times its CPU time. */
+const TIMEOUT_MS = 3_600_000
+
 /** The results by serialized run, because several bugs can share one. */
 const results = new Map<string, ReturnType<SwarmPool['run']>>()
 
@@ -55,5 +58,5 @@ test.each(swarmBugs.filter((bug) => !runsWithOtherSeeds(bug)))(
     if (!results.has(text)) results.set(text, pool.run({ ...run, bug: NO_BUG }))
     expect(await results.get(text)).toBeNull()
   },
-  900_000,
+  TIMEOUT_MS,
 )
