@@ -165,6 +165,17 @@ test('first starts that are one incident last from the earliest to the latest', 
   expect(merge(starts).incidents).toMatchObject([{ kind: 'event', start: 90_000, end: 270_000 }])
 })
 
+test('the first starts of other nodes hide no finding or suspicion of one that runs', () => {
+  const { incidents, besides } = merge([
+    ...[1, 2, 3, 4].map((n) => observe(n, n * 90_000, 'agent.ready', about(n))),
+    observe(1, 200_000, 'finding.started', { ...about(1), detail: 'disk.full' }),
+    observe(2, 240_000, 'member.refuted', { ...about(1), millis: 900 }),
+    observe(1, 300_000, 'finding.ended', { ...about(1), detail: 'disk.full' }),
+  ])
+  expect(incidents).toMatchObject([{ kind: 'event' }, { kind: 'finding', cause: 'disk.full' }])
+  expect(besides).toMatchObject([{ node: { name: 'n1' }, suspicions: 1 }])
+})
+
 test('any entries, also contradictory ones, give incidents that do not end before they start', async () => {
   const node = fc.integer({ min: 1, max: 4 })
   const entry = fc

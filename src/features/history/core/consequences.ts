@@ -93,7 +93,9 @@ export class Involvement {
         : nodes) {
         const periods = getOrCompute(this.periods, hostId, () => [])
         const last = periods.at(-1)
-        const period = { from: start - AFTERMATH_MS, to: end + AFTERMATH_MS }
+        // Joint first starts can span minutes, during which the earlier nodes run.
+        const to = (kind === 'event' ? start : end) + AFTERMATH_MS
+        const period = { from: start - AFTERMATH_MS, to }
         if (last === undefined || last.to < period.from) periods.push(period)
         else last.to = Math.max(last.to, period.to)
       }
