@@ -113,12 +113,14 @@ function surveyTable(
   const empty = { readings: [], isLinked: false }
   if (top === undefined || first === undefined) return { ...empty, rowCount: 1, misfit: undefined }
   const heads = header?.cells ?? readCommentedTitles(text, top)
-  const named = format.columns ? findGivenColumns(top, format.columns) : findTitledColumns(heads)
+  const mayBeTime = (i: number) =>
+    TIME_TITLE.test(heads[i] ?? '') && TIME.test(first.cells[i] ?? '')
+  const named = format.columns
+    ? findGivenColumns(top, format.columns)
+    : findTitledColumns(heads, mayBeTime)
   // Of the separators that do not fit, the one that reads most lines explains the refusal best.
   let rowCount = top.cells.length < 2 ? -1 : 0
   if (named instanceof TypeError) return { ...empty, rowCount, misfit: named }
-  const mayBeTime = (i: number) =>
-    TIME_TITLE.test(heads[i] ?? '') && TIME.test(first.cells[i] ?? '')
   const rivals =
     !named || (!format.columns && named.every(mayBeTime)) ? listCandidates(top, header) : []
   const indexes = [...new Set([...(named ?? []), ...rivals])]
@@ -248,7 +250,11 @@ function refuseCellCount(row: EdgeRow, top: EdgeRow, hasHeader: boolean): TypeEr
       line,
       `expected two nodes, separated as in the other lines. Begin a title with #. ${ACCEPTED_FORM}`,
     )
-  const isEqual = cells.length === top.cells.length || width === top.width
+  // Only the columns of the first line are compared, so a cell beyond them must be an amount.
+  const areAmounts = cells
+    .slice(top.cells.length)
+    .every((cell) => classify(new Set([cell])) === 'amounts')
+  const isEqual = cells.length === top.cells.length || (width === top.width && areAmounts)
   if (hasHeader ? cells.length <= top.cells.length : isEqual) return undefined
   return refuseLine(
     line,

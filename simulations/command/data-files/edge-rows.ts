@@ -115,11 +115,17 @@ export function toPattern(id = ''): string {
   return id.replaceAll(/\d+/g, '0')
 }
 
-export function findTitledColumns(cells: readonly string[]): [number, number] | undefined {
+/** Titles that may stand above times give way only to a whole pair of others. */
+export function findTitledColumns(
+  cells: readonly string[],
+  mayBeTime: (column: number) => boolean = () => false,
+): readonly number[] | undefined {
   const titles = cells.map((cell) => cell.toLowerCase().replaceAll(/[\s_.-]/g, ''))
-  const [source = -1, target = -1] = [SOURCE_TITLE, TARGET_TITLE].map((pattern) => {
-    const found = [...titles.keys()].filter((i) => pattern.test(titles[i] ?? ''))
-    return found.find((i) => !TIME_TITLE.test(titles[i] ?? '')) ?? found[0]
-  })
-  return source < 0 || target < 0 ? undefined : [source, target]
+  const findPair = (among: readonly string[]): number[] | undefined => {
+    const pair = [SOURCE_TITLE, TARGET_TITLE].map((it) => among.findIndex((one) => it.test(one)))
+    return pair.includes(-1) ? undefined : pair
+  }
+  const first = findPair(titles)
+  if (!first?.some(mayBeTime)) return first
+  return findPair(titles.map((title) => (TIME_TITLE.test(title) ? '' : title))) ?? first
 }

@@ -160,6 +160,36 @@ test.each([
   expect(() => read(['start,end,user,item', ...lines].join('\n'))).toThrow('columns: [3, 4]')
 })
 
+test.each([
+  ['from,to,source', 'survey', SIMPLE_NAMES],
+  ['from,to,target', 'sales', SIMPLE_NAMES],
+  ['start,end,v', '50', SIMPLE_NAMES],
+  ['from,to,source,target', 'eth0,eth1', [word]],
+])('under the titles %s, the first two columns are the nodes', (head, more, names) => {
+  for (const name of names) {
+    const edges = drawEdges(Random.from(1), name)
+    const lines = edges.map((ends) => `${ends.join()},${more}`)
+    expect(read([head, ...lines].join('\n'))).toEqual(describeEdges(edges))
+  }
+})
+
+test('lists of neighbours that a spreadsheet has padded with empty cells are refused', () => {
+  const rows = [
+    [0, 1],
+    [1, 2, 3],
+    [2, 3, 4, 5],
+    [3, 4],
+    [4, 0, 5],
+  ]
+  for (const name of SIMPLE_NAMES)
+    for (const first of rows.keys()) {
+      const lines = [...rows.slice(first), ...rows.slice(0, first)].map(
+        (row) => row.map(name).join() + ','.repeat(4 - row.length),
+      )
+      expect(() => read(lines.join('\n'))).toThrow(/^line \d/)
+    }
+})
+
 test('a first line that counts the nodes and edges is refused, and no other', () => {
   for (let seed = 0; seed < 60; seed++) {
     const edges = drawEdges(Random.from(seed), (i) => String(i + (seed % 2))).slice(
