@@ -2,7 +2,7 @@
 import * as Plot from '@observablehq/plot'
 import { escapeText } from '../../../src/base/text/escape-text.ts'
 import { formatCount } from '../../../src/base/text/quantity.ts'
-import { usageError } from '../../../src/cli/failure.ts'
+import { CommandFailure, usageError } from '../../../src/cli/failure.ts'
 import type { AxisRange, AxisScale, FigureOptions } from '../options.ts'
 import { createDocument } from './chart.ts'
 import type { Chart, Drawing } from './drawing.ts'
@@ -19,10 +19,20 @@ export function labelFirstPlot(
   options: FigureOptions,
 ): Drawing[] {
   if (first === undefined) return []
-  const { chart, warnings } = applyFigureOptions(first.chart, options)
+  const { chart, warnings } = applyOptionsOrWarn(first.chart, options)
   const caption = [first.caption, ...warnings].join(' ').trim()
   const title = escapeText(options.title ?? '') || first.title
   return [{ ...first, title, caption, chart }, ...others]
+}
+
+/** A scale that the plot cannot have must not cost the report of a long sweep. */
+function applyOptionsOrWarn(chart: Chart, options: FigureOptions) {
+  try {
+    return applyFigureOptions(chart, options)
+  } catch (thrown) {
+    if (!(thrown instanceof CommandFailure)) throw thrown
+    return { chart, warnings: [thrown.message] }
+  }
 }
 
 /**

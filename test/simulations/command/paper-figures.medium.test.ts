@@ -105,6 +105,12 @@ test.each([
   expect(await simulate(flags)).toBe(2)
 })
 
+test('a scale that is refused does not lose the report of the runs', async () => {
+  const flags = '--protocols ./own.mjs --figure axis.svg --y-scale log --report kept.html'
+  expect(await simulate(flags)).toBe(2)
+  expect(read('kept.html')).toContain('--y-scale log')
+})
+
 test.each([
   { range: '-10,90', isClipped: false },
   { range: '10,20', isClipped: true },
