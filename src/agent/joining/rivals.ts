@@ -114,12 +114,15 @@ export function withBootstrapClaim(
 
 /** The ring that runs may be a stray copy, so the advice does not presume which one to keep. */
 export function createRivalError(
-  { home }: RingClaim,
+  { home, own: { program } }: RingClaim,
   { new: isNew, dataDir, ephemeral }: Configuration,
   rivals: readonly Claim[],
   hasRing: boolean,
 ): OperatorError {
-  const rival = rivals.find(({ isEphemeral }) => !isEphemeral) ?? rivals[0]
+  // A stored ring matters most, and then the instance whose place this agent may want.
+  const rank = (each: Claim): number =>
+    2 * Number(each.isEphemeral) + Number(each.program !== program)
+  const [rival] = rivals.toSorted((a, b) => rank(a) - rank(b) || a.port - b.port)
   const holder = rival && describeHolder(rival, listRegistered(home))
   const own = hasRing ? `has a ring${ephemeral ? '' : ` in ${dataDir}`}` : 'is to bootstrap a ring'
   const keepOne =
