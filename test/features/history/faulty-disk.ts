@@ -14,12 +14,18 @@ export function createEntry(time: number, event: string, name = 'n1', millis = 0
 }
 
 /** A run of an agent. `files` is undefined if it is ephemeral. */
-export function openLog(files: LogFiles | undefined, startedAt: number, wall: () => number) {
+export function openLog(
+  files: LogFiles | undefined,
+  startedAt: number,
+  wall: () => number,
+  correction = 0,
+) {
   const time = new VirtualTime()
   const after = time.after.bind(time)
   const scope = new Scope({ now: () => time.now, after }, (error) => expect(error).toBeUndefined())
   const log = new HistoryLog({
     ...{ scope, after, files, startedAt, wall },
+    getCorrection: () => correction,
     createEntry: (at, event, fields) => ({ ...createEntry(at, event), ...fields }),
   })
   /** Awaits a promise. Only the timers that are due within `millis` fire meanwhile. */

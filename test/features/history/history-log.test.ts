@@ -36,8 +36,8 @@ afterEach(() => rmSync(base, { recursive: true }))
 
 const openFiles = ({ hostId = 'self' } = {}) => disk.open(STARTED_AT, () => NOW, hostId)
 
-function openLog(files: LogFiles | undefined) {
-  const run = openRun(files, STARTED_AT, () => NOW)
+function openLog(files: LogFiles | undefined, correction = 0) {
+  const run = openRun(files, STARTED_AT, () => NOW, correction)
   async function read(millis = 0) {
     const excerpt = await run.read(EVERYTHING, Infinity, millis)
     const entries = splitLines(excerpt.text).flatMap((line) => parseEntry(line) ?? [])
@@ -62,8 +62,8 @@ test('entries outlast a crash, also after a torn or corrupt line, in private fil
   expect(statSync(join(directory, 'members')).mode & 0o077).toBe(0)
 })
 
-test.each([-3_600_000, -1500, 3_600_000])(
-  'the entries before a correction by %i ms are read on the right clock, as uncertain',
+test.each([-3_600_000, -1500, 0, 3_600_000])(
+  'the entries of 0.14.0 are shifted by the %i ms that the clock now lacks, and are uncertain',
   async (millis) => {
     const upgradedAt = 10_000_000
     const times = Array.from({ length: 400 }, (_, i) => upgradedAt - 400 + i)
@@ -74,9 +74,8 @@ test.each([-3_600_000, -1500, 3_600_000])(
     }
     await old.close()
     expect(readdirSync(directory)).toContain('ring.old')
-    const { log, read, flush } = openLog(openFiles())
-    for (const topic of TOPICS)
-      log.add(topic, createEntry(upgradedAt, CORRECTION_EVENT, 'n1', millis))
+    const { log, read, flush } = openLog(openFiles(), millis)
+    for (const topic of TOPICS) log.add(topic, createEntry(upgradedAt, CORRECTION_EVENT))
     log.add('ring', createEntry(upgradedAt + 1, 'ring.thawed'))
     for (const { entries, clockSetAt } of [await read(), await flush()]) {
       expect(entries.map(({ time }) => time)).toEqual([...times, upgradedAt + 1])

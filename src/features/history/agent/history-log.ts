@@ -40,6 +40,8 @@ interface HistoryLogDeps {
   readonly scope: Scope
   readonly after: ScheduleTimer
   readonly wall: () => number
+  /** How far `wall` is ahead of the machine's clock. */
+  readonly getCorrection: () => Millis
   /** Undefined if the agent has no disk. */
   readonly files: LogFiles | undefined
   readonly startedAt: number
@@ -99,7 +101,7 @@ export class HistoryLog {
     timeoutMs: Millis,
     maxWaitMs = timeoutMs,
   ): Promise<HistoryExcerpt> {
-    const { files, after, startedAt } = this.deps
+    const { files, after, startedAt, getCorrection } = this.deps
     const topics = [...new Set(['runs', ...filter.topics] as const)]
     const scans = new Map<Topic, TopicScan>()
     let isAbandoned = false
@@ -111,7 +113,7 @@ export class HistoryLog {
         if (stored === undefined) continue
         const scan = new TopicScan(topic, filter, stored.begins)
         const segments = [stored.old, stored.current, this.getUnwritten(topic)]
-        for (const [i, segment] of applyCorrection(segments).entries())
+        for (const [i, segment] of applyCorrection(segments, getCorrection()).entries())
           if (i === 0) scan.addOld(segment)
           else scan.add(segment)
         scans.set(topic, this.addDropped(scan))

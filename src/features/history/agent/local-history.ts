@@ -61,6 +61,7 @@ export class LocalHistory {
         ? undefined
         : new HistoryFiles({ directory, hostId: node.self, startedAt, wall, reserveBytes }),
       wall,
+      getCorrection: () => this.recorder.clockCorrection,
       createEntry: (...args) => this.recorder.createEntry(...args),
     })
     // It runs before the log's last write.

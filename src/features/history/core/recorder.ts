@@ -233,7 +233,7 @@ export class HistoryRecorder {
     if (now < this.undatedUntil && undated.length < MAX_UNDATED_ENTRIES) return now
     this.undated = undefined
     if (this.isPastOnWallClock && clock.correction !== 0) {
-      const mark = this.createEntry(this.startedAt, CORRECTION_EVENT, { millis: clock.correction })
+      const mark = this.createEntry(this.startedAt, CORRECTION_EVENT)
       for (const topic of TOPICS) this.add(topic, mark)
     }
     for (const [topic, entry] of undated) this.add(topic, entry)

@@ -41,7 +41,7 @@ export class TopicScan {
   begins: number
   /** The last step of the clock, whatever the filter. */
   lastClockStep: string | undefined
-  /** The entries before this time were shifted by how wrong the clock was then. */
+  /** The entries before this time are on a wall clock that may have been wrong. */
   correctedAt = 0
   private readonly filter: HistoryFilter
   /** A line that has none of these is not about the filter's node. */
