@@ -5,11 +5,13 @@
  *   node bench/simulator-cost.ts PROTOCOL SCENARIO NODES
  */
 import { spawnSync } from 'node:child_process'
+import { constants } from 'node:os'
 import { MAX_SIMULATION_SECONDS, printRecord } from './publish/records.ts'
 
 const [protocol = 'murmur', scenario = 'convergence', nodes = '100'] = process.argv.slice(2)
 const simulation = ['simulate', scenario, '--protocols', protocol, '--nodes', nodes, '--seeds', '1']
-const limit = ['prlimit', `--cpu=${MAX_SIMULATION_SECONDS + 1}`]
+// Only the soft limit has a signal of its own, which tells it from a lack of memory.
+const limit = ['prlimit', '--core=0', `--cpu=${MAX_SIMULATION_SECONDS}:`]
 const { status, stderr, error } = spawnSync(
   '/usr/bin/time',
   ['--format', '\n%U %S %M', ...limit, process.execPath, 'dist/murmur.js', ...simulation],
@@ -17,12 +19,13 @@ const { status, stderr, error } = spawnSync(
 )
 if (error) throw error
 const [user, system, kib] = stderr.trim().split(/\s/).slice(-3)
-const cpuSeconds = Number(user) + Number(system)
-if (status !== 0 && !(cpuSeconds > MAX_SIMULATION_SECONDS)) throw new Error(stderr)
+const isCutOff = status === 128 + constants.signals.SIGXCPU
+if (status !== 0 && !isCutOff) throw new Error(stderr)
 printRecord('simulator-cost', {
   protocol,
   scenario,
   nodes: Number(nodes),
-  cpuSeconds,
+  cpuSeconds: Number(user) + Number(system),
   residentMib: Number(kib) / 1024,
+  isCutOff,
 })

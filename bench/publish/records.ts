@@ -26,7 +26,7 @@ const detector = v.object({
 
 export const PHI_THRESHOLDS = [8, 12] as const
 
-/** A simulation that has used more CPU time than this was ended. */
+/** The kernel ends a simulation after this much CPU time. */
 export const MAX_SIMULATION_SECONDS = 600
 
 /** In that many `rounds` with a fan-out of 3, a node sends an update at least to the agent's send limit. */
@@ -248,6 +248,7 @@ export const RECORDS = {
     nodes: v.number(),
     cpuSeconds: v.number(),
     residentMib: v.number(),
+    isCutOff: v.optional(v.boolean()),
   }),
   validation: v.object({
     ...subject,

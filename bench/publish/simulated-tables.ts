@@ -53,7 +53,7 @@ export function heavyLoss(results: Results): Table {
 export function scenarioCost(results: Results): Table {
   const format = (run: RecordOf<'simulator-cost'> | undefined): string => {
     if (run === undefined) return NOT_MEASURED
-    if (run.cpuSeconds > MAX_SIMULATION_SECONDS) return `over ${MAX_SIMULATION_SECONDS} s`
+    if (run.isCutOff === true) return `over ${MAX_SIMULATION_SECONDS} s`
     return `${formatNumber(run.cpuSeconds, ' s')}, ${formatNumber(run.residentMib, ' MiB')}`
   }
   const commit = results.findOtherCommit('scenario-cost-large')
