@@ -115,7 +115,7 @@ export function toPattern(id = ''): string {
   return id.replaceAll(/\d+/g, '0')
 }
 
-/** Titles that may stand above times give way only to a whole pair of others. */
+/** Titles that may stand above times give way only to a whole pair of others. `from,to` are too often nodes for that. */
 export function findTitledColumns(
   cells: readonly string[],
   mayBeTime: (column: number) => boolean = () => false,
@@ -126,6 +126,6 @@ export function findTitledColumns(
     return pair.includes(-1) ? undefined : pair
   }
   const first = findPair(titles)
-  if (!first?.some(mayBeTime)) return first
+  if (!first?.some(mayBeTime) || first.map((i) => titles[i]).join() === 'from,to') return first
   return findPair(titles.map((title) => (TIME_TITLE.test(title) ? '' : title))) ?? first
 }

@@ -131,7 +131,7 @@ test.each([
       const text = [head, ...rows].join('\n')
       const expected = describeEdges(edges)
       expect(read(text, { columns: [first + 1, first + 2] })).toEqual(expected)
-      if (/source|sender/.test(head)) expect(read(text)).toEqual(expected)
+      if (head.includes('source')) expect(read(text)).toEqual(expected)
       else expect(() => read(text)).toThrow(`columns: [${first + 1}, ${first + 2}]`)
     }
 })
@@ -172,6 +172,18 @@ test.each([
     expect(read([head, ...lines].join('\n'))).toEqual(describeEdges(edges))
   }
 })
+
+test.each(['from,to,source,target', 'from,to,u,v'])(
+  'under the titles %s, numbers in the first two columns never give way silently',
+  (head) => {
+    const edges = drawEdges(Random.from(1), String)
+    const toText = (rows: readonly (readonly string[])[]) =>
+      [head, ...rows.map((ends, row) => `${ends.join()},${100 + row},${200 + row}`)].join('\n')
+    const rising = edges.map((ends) => ends.toSorted((a, b) => Number(a) - Number(b)))
+    expect(() => read(toText(rising))).toThrow('columns: [1, 2]')
+    expect(read(toText(rising.map((ends) => ends.toReversed())))).toEqual(describeEdges(edges))
+  },
+)
 
 test('lists of neighbours that a spreadsheet has padded with empty cells are refused', () => {
   const rows = [
