@@ -25,6 +25,7 @@ import {
   requireLocalAgent,
   requireLocalState,
   planAgents,
+  readFlagsOfData,
   killAgent,
   setPaused,
 } from '../../../src/features/local-cluster/cli/cluster.ts'
@@ -625,6 +626,15 @@ test.each([
   ['--external-data', '--kv', ''],
 ])('after a start with "%s", one with "%s" reuses "%s"', (previous, given, expected) => {
   expect(findReusedFlags(previous.split(' '), given.split(' ')).join(' ')).toBe(expected)
+})
+
+test('the flags of a start that has stored nothing are not needed again', () => {
+  expect(readFlagsOfData(dir)).toEqual([])
+  const flags = ['--kv', '--storage', 'typo.js']
+  writeLocalState(dir, { ...stateWith(agent(1), agent(2)), flags })
+  expect(readFlagsOfData(dir)).toEqual([])
+  mkdirSync(getAgentPaths(dir, 'n2').data, { recursive: true })
+  expect(readFlagsOfData(dir)).toEqual(flags)
 })
 
 test('flags of the previous start that are now omitted are listed', () => {

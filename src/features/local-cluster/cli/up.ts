@@ -33,6 +33,7 @@ import {
   findRequiredApi,
   listActiveAgents,
   listRunningAgents,
+  readFlagsOfData,
   startCluster,
 } from './cluster.ts'
 import { formatHints, formatProvisionalNote } from './hints.ts'
@@ -118,7 +119,7 @@ export class LocalUp {
     const expectBootstrap = expect === undefined ? [] : ['--expect', String(expect)]
     const keys = options.secure === true ? ['--keyring', await ensureKeyring(this.dir)] : []
     const previousFlags = readLocalState(this.dir)?.flags ?? []
-    const reused = findReusedFlags(previousFlags, flags)
+    const reused = findReusedFlags(readFlagsOfData(this.dir), flags)
     const all = overrideFlags([...expectBootstrap, ...keys, ...reused], flags)
     const removeStopHandler = this.context.onStop(() => this.handleStopSignal())
     try {
