@@ -1,14 +1,15 @@
 /** What an embedded agent does under Node's `--permission`, as docs/packages.md describes it. */
 import { expect, test } from '@jest/globals'
 import { execFile } from 'node:child_process'
-import { mkdtempDisposableSync } from 'node:fs'
+import { mkdtempDisposableSync, realpathSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { ensureBuilt } from '../harness/built.ts'
 import { TEST_TIMEOUT_MS } from '../harness/until.ts'
 
-const FLAGS = ['--allow-fs-read=*', '--allow-fs-write=*', '--allow-net', '--allow-ffi']
+const FLAGS = ['--allow-net', '--allow-ffi']
+const ALL_PATHS = ['--allow-fs-read=*', '--allow-fs-write=*']
 
 const PROGRAM = `
   import { runAgent } from ${JSON.stringify(resolve('dist/index.js'))}
@@ -21,11 +22,11 @@ const PROGRAM = `
     console.log(JSON.stringify({ code, next }))
   }`
 
-async function run(settings: object, flags: readonly string[]) {
+async function run(settings: object, flags: readonly string[], paths = ALL_PATHS) {
   await ensureBuilt()
   using folder = mkdtempDisposableSync(join(tmpdir(), 'murmur-permission-'))
   const program = ['--input-type=module', '-e', PROGRAM, JSON.stringify(settings)]
-  const args = ['--permission', ...FLAGS, ...flags, ...program]
+  const args = ['--permission', ...FLAGS, ...paths, ...flags, ...program]
   const options = { cwd: folder.path, env: { HOME: folder.path }, timeout: TEST_TIMEOUT_MS }
   return await promisify(execFile)(process.execPath, args, options)
 }
@@ -50,4 +51,19 @@ test('an agent with the default addresses runs, and its warning names the cause'
   const { stdout, stderr } = await run(settings, ['--allow-addons'])
   expect(JSON.parse(stdout)).toEqual({})
   expect(stderr).toContain('--permission')
+})
+
+const testOnLinux = process.platform === 'linux' ? test : test.skip
+
+testOnLinux('an agent that may read only its code names the flag with which it runs', async () => {
+  const settings = { cluster: `permission-${process.pid}`, expect: 1, ephemeral: true, api: 'off' }
+  const code = ['.', realpathSync('.')].map((path) => `--allow-fs-read=${path}`)
+  const flag = '--allow-fs-read=/proc/self/net/unix'
+  const refused = await run(settings, [], code)
+  expect(JSON.parse(refused.stdout)).toEqual({
+    code: 'application.unclear',
+    next: expect.stringContaining(flag),
+  })
+  const allowed = await run(settings, [flag], code)
+  expect(JSON.parse(allowed.stdout)).toEqual({})
 })

@@ -192,9 +192,15 @@ export class RingClaim {
 }
 
 function createUnusableError(): OperatorError {
+  // Node's permission model can hide the list of sockets, and the home whatever its mode is.
+  const remedy =
+    'permission' in process && process.platform === 'linux'
+      ? // oxlint-disable-next-line murmur/settings-as-values -- flags of Node, and no settings of ours
+        'With --permission, pass --allow-fs-read=/proc/self/net/unix'
+      : 'Make the home directory writable'
   return new OperatorError(
     'application.unclear',
     'This agent cannot check whether another ring with its cluster name runs on this machine: it can use neither abstract sockets nor a home or temporary directory.',
-    msg`Make the home directory writable, or set ${setting('bind')} and ${setting('seeds')}.`,
+    msg`${remedy}, or set ${setting('bind')} and ${setting('seeds')}.`,
   )
 }
