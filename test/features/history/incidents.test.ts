@@ -160,14 +160,19 @@ test('tags are stored as strings after the mentions, which 0.14.0 accepts', () =
   expect((JSON.parse(line) as unknown[]).slice(6)).toEqual(['n2', expect.any(String)])
 })
 
-test('first starts that are one incident last from the earliest to the latest', () => {
-  const starts = [1, 2, 3].map((n) => observe(n, n * 90_000, 'agent.ready', about(n)))
-  expect(merge(starts).incidents).toMatchObject([{ kind: 'event', start: 90_000, end: 270_000 }])
+test('first starts that follow each other closely are one incident, until the latest', () => {
+  const starts = [20, 40, 60, 150].map((s, i) => observe(i, 1000 * s, 'agent.ready', about(i)))
+  expect(merge(starts).incidents).toMatchObject([
+    { kind: 'event', start: 20_000, end: 60_000 },
+    { kind: 'event', start: 150_000, end: 150_000 },
+  ])
 })
 
 test('the first starts of other nodes hide no finding or suspicion of one that runs', () => {
   const { incidents, besides } = merge([
-    ...[1, 2, 3, 4].map((n) => observe(n, n * 90_000, 'agent.ready', about(n))),
+    ...Array.from({ length: 14 }, (_, i) =>
+      observe(i + 1, 90_000 + i * 20_000, 'agent.ready', about(i + 1)),
+    ),
     observe(1, 200_000, 'finding.started', { ...about(1), detail: 'disk.full' }),
     observe(2, 240_000, 'member.refuted', { ...about(1), millis: 900 }),
     observe(1, 300_000, 'finding.ended', { ...about(1), detail: 'disk.full' }),

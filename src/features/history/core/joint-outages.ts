@@ -7,6 +7,8 @@ import { findMax, findMin, splitWhere, type NamedNode } from './observation.ts'
 
 /** Hosts boot within this time of each other. */
 const SAME_RETURN_MS: Millis = 120_000
+/** A node that first starts this long after the others was added to them. */
+const SAME_DEPLOYMENT_MS: Millis = 30_000
 
 /**
  * A node that cannot testify was on one side of a fault if the other side alone lost it, for just
@@ -57,7 +59,7 @@ export function joinSimultaneous(outages: readonly ChargedOutage[]): ChargedOuta
     const { kind, cause, start, end, startsAfter, nodes } = incident
     if (nodes[0]?.hostId === first.incident.nodes[0]?.hostId) return true
     const delay = start - previous.incident.start
-    if (kind === 'event') return delay > SAME_RETURN_MS
+    if (kind === 'event') return delay > SAME_DEPLOYMENT_MS
     if (startsAfter !== undefined)
       return startsAfter >= first.incident.start || delay > SAME_RETURN_MS
     const spread = end === first.incident.end ? 0 : Math.abs(end - first.incident.end)
