@@ -384,11 +384,13 @@ test('a disputed row is neither restored nor deleted while the third replica is 
 
 test('of two replicas, a restored one brings no deleted row back, and one that lost a row gets it', async () => {
   const ring = withKeyspace(bootstrapRing('n1', 'n2'), 2).record
-  const [one, two] = [new TestReplica(), new TestReplica()]
+  const one = new TestReplica()
+  const two = new TestReplica()
   const replicas = new Map([one, two].map((each, i) => [hostIdFor(`n${i + 1}`), each]))
   const segment = { ...WHOLE_RING, replicas: [...replicas.keys()] }
   const repair = (time: number) => runRound(replicas, segment, { ring, time, purgeWatermark: time })
-  const [kept, deleted] = [createRow(1, 5, 'kept'), createRow(2, 5, 'deleted')]
+  const kept = createRow(1, 5, 'kept')
+  const deleted = createRow(2, 5, 'deleted')
   for (const { store } of [one, two]) for (const row of [kept, deleted]) await store.put(row)
   await repair(NOW)
   const restore = await two.backUpDisk()
