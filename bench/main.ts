@@ -11,7 +11,7 @@ import { RESULTS_FOLDER } from './publish/results.ts'
 /** Keeps every run, so that a repeated part does not destroy the earlier result. */
 const ARCHIVE_FOLDER = '.murmur/bench'
 
-/** The part that is left out can take as long as all others together. */
+/** The part that is left out takes half as long as all others together. */
 const DEFAULT_PARTS = Object.keys(PARTS).filter((name) => name !== 'scenario-cost-large')
 
 async function runParts(names: readonly PartName[]): Promise<void> {

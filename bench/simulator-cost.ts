@@ -6,6 +6,7 @@
  */
 import { spawnSync } from 'node:child_process'
 import { constants } from 'node:os'
+import { EXIT_FAILURE } from '../src/cli/failure.ts'
 import { MAX_SIMULATION_SECONDS, printRecord } from './publish/records.ts'
 
 const [protocol = 'murmur', scenario = 'convergence', nodes = '100'] = process.argv.slice(2)
@@ -20,7 +21,8 @@ const { status, stderr, error } = spawnSync(
 if (error) throw error
 const [user, system, kib] = stderr.trim().split(/\s/).slice(-3)
 const isCutOff = status === 128 + constants.signals.SIGXCPU
-if (status !== 0 && !isCutOff) throw new Error(stderr)
+const hasFailed = status === EXIT_FAILURE
+if (status !== 0 && !isCutOff && !hasFailed) throw new Error(stderr)
 printRecord('simulator-cost', {
   protocol,
   scenario,
@@ -28,4 +30,5 @@ printRecord('simulator-cost', {
   cpuSeconds: Number(user) + Number(system),
   residentMib: Number(kib) / 1024,
   isCutOff,
+  hasFailed,
 })

@@ -249,6 +249,7 @@ export const RECORDS = {
     cpuSeconds: v.number(),
     residentMib: v.number(),
     isCutOff: v.optional(v.boolean()),
+    hasFailed: v.optional(v.boolean()),
   }),
   validation: v.object({
     ...subject,

@@ -54,7 +54,8 @@ export function scenarioCost(results: Results): Table {
   const format = (run: RecordOf<'simulator-cost'> | undefined): string => {
     if (run === undefined) return NOT_MEASURED
     if (run.isCutOff === true) return `over ${MAX_SIMULATION_SECONDS} s`
-    return `${formatNumber(run.cpuSeconds, ' s')}, ${formatNumber(run.residentMib, ' MiB')}`
+    const cost = `${formatNumber(run.cpuSeconds, ' s')}, ${formatNumber(run.residentMib, ' MiB')}`
+    return run.hasFailed === true ? `${cost}; it fails` : cost
   }
   const commit = results.findOtherCommit('scenario-cost-large')
   return [
