@@ -16,7 +16,7 @@ import type { Agent } from '../../../src/compose/agent.ts'
 import { TOTAL_BUDGET_BYTES } from '../../../src/features/history/agent/history-replies.ts'
 import { LocalHistory } from '../../../src/features/history/agent/local-history.ts'
 import * as messages from '../../../src/features/history/agent/messages.ts'
-import { formatEntry } from '../../../src/features/history/core/entry.ts'
+import { formatEntry, parseEntry, splitLines } from '../../../src/features/history/core/entry.ts'
 import { feature as history } from '../../../src/features/history/index.ts'
 import { FEATURES } from '../../../src/features/list.ts'
 import { createMembership } from '../../../src/entry/gossip.ts'
@@ -105,12 +105,22 @@ test('an outage and its cause outlast a restart of all agents', async () => {
   const [n1, n2, first] = await startThree()
   const since = new Date(Date.now() + 1).toISOString()
   await until(() => Date.now() > Date.parse(since))
+  // A stop waits only briefly for the disk, so a busy machine can lose the last entries of a run.
+  const untilWritten = (name: string, topic: string, event: string) =>
+    until(() => {
+      const path = join(base, name, 'history', topic)
+      const lines = existsSync(path) ? splitLines(readFileSync(path, 'utf8')) : []
+      const entries = lines.flatMap((line) => parseEntry(line) ?? [])
+      return entries.some((it) => it.event === event && it.time >= Date.parse(since))
+    })
   await first.stop('drain')
   await until(() => countUp(n1) === 2 && countUp(n2) === 2)
   expect((await readHistory(n1)).missing).toMatchObject([{ name: 'n3', code: 'down' }])
   const n3 = await start('n3', { bind: first.address, seeds: [n1.address] })
   await until(() => [n1, n2, n3].every((agent) => countUp(agent) === 3))
   const end = new Date().toISOString()
+  await untilWritten('n3', 'runs', 'agent.ready')
+  for (const name of ['n1', 'n2']) await untilWritten(name, 'members', 'member.up')
   await Promise.all([n1, n2, n3].map((agent) => agent.stop('now')))
 
   const [restarted] = await startThree()
